@@ -1,6 +1,4 @@
 import io.millrace.client.ClientConfig;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
@@ -8,7 +6,9 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Receipt;
 import io.millrace.client.Serde;
 import io.millrace.client.TopicSpec;
-import io.millrace.client.TypedHandler;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.TypedHandler;
 import io.millrace.embedded.EmbeddedCluster;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,9 +36,7 @@ public class EmbeddedTest {
           client.consumer(
               ConsumerConfig.of("billing", TOPIC),
               TypedHandler.of(
-                  Serde.string(),
-                  Serde.string(),
-                  (customer, order, record) -> handled.add(order)));
+                  Serde.string(), Serde.string(), (customer, order, record) -> handled.add(order)));
 
       sendAndKillTheLeader(client, cluster);
 

@@ -1,13 +1,13 @@
 import io.millrace.client.Admin;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Serde;
 import io.millrace.client.TopicSpec;
-import io.millrace.client.TypedHandler;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.TypedHandler;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -73,11 +73,7 @@ public class KeyOrdered {
       for (int i = 0; i < ORDERS; i++) {
         producer.send(
             ProducerRecord.of(
-                TOPIC,
-                Serde.string(),
-                "customer-" + i % CUSTOMERS,
-                Serde.string(),
-                run + " " + i));
+                TOPIC, Serde.string(), "customer-" + i % CUSTOMERS, Serde.string(), run + " " + i));
       }
     }
   }

@@ -1,19 +1,18 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailureHeaders;
-import io.millrace.client.FailurePolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
-import io.millrace.client.RetryInPlace;
 import io.millrace.client.StandardHeaders;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;
 import java.util.List;

@@ -9,8 +9,8 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
@@ -431,7 +431,7 @@ class BitFlipIT extends DiskFaultCluster {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (expected <= last) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ReceivedRecord record : reader.poll(500)) {
+        for (ConsumerRecord record : reader.poll(500)) {
           assertThat(record.offset()).isEqualTo(expected);
           assertThat(new String(record.value(), StandardCharsets.UTF_8))
               .isEqualTo(acknowledged.get(expected++));

@@ -5,17 +5,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientDeath;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailurePolicy;
-import io.millrace.client.FailurePolicy.Last;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
-import io.millrace.client.PausedKey;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;
 import io.millrace.protocol.message.MemberNote;
@@ -60,7 +60,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         config()
             .withPrefetch(100)
             .withWorkers(8)
-            .withFailurePolicy(FailurePolicy.then(Last.PAUSE_KEY));
+            .withFailurePolicy(FailurePolicy.then(Action.PAUSE_KEY));
     MillraceClient dying = newClient();
     Consumer consumer =
         dying.consumer(
@@ -72,7 +72,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
               see(record);
             });
     await().atMost(LONG).until(() -> seen.size() == LATER);
-    assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(100);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
     assertThat(consumer.stats().failed()).isEqualTo(1);
     assertThat(consumer.health())
         .contains("key 'bad' of " + topic + " is paused")
@@ -138,7 +138,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> seen.size() == 120);
     assertThat(seen).doesNotHaveDuplicates();
     assertThat(most.get()).isEqualTo(1);
-    assertThat(consumer.stats().mostInHand()).isEqualTo(1);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
   }
 
   @Test
@@ -211,7 +211,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
             config()
                 .withPrefetch(20)
                 .withFailurePolicy(
-                    FailurePolicy.then(Last.DEAD_LETTER)
+                    FailurePolicy.then(Action.DEAD_LETTER)
                         .withInPlace(config().failurePolicy().inPlace().withDelays(5, 10))))) {
       await()
           .atMost(LONG)
@@ -230,7 +230,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
                 return seen.size() == 90;
               });
       assertThat(consumer.commit(5_000)).isTrue();
-      assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(20);
+      assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(20);
       assertThat(consumer.stats().deadLetters()).isZero();
     }
     for (int key = 0; key < 9; key++) {

@@ -4,17 +4,17 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.MemberTimes;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.MemberTimes;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -97,19 +97,19 @@ abstract class ConsumerGroupFixture {
     return ProducerRecord.of(topic, key.getBytes(UTF_8), value.getBytes(UTF_8));
   }
 
-  void see(ReceivedRecord record) {
+  void see(ConsumerRecord record) {
     seen.add(value(record));
   }
 
-  static String value(ReceivedRecord record) {
+  static String value(ConsumerRecord record) {
     return new String(record.value(), UTF_8);
   }
 
-  List<ReceivedRecord> readAll(String name) {
+  List<ConsumerRecord> readAll(String name) {
     try (Reader reader = client.reader(new ReaderConfig())) {
       reader.assignAll(name);
       Map<TopicPartition, Long> ends = reader.endOffsets();
-      List<ReceivedRecord> all = new ArrayList<>();
+      List<ConsumerRecord> all = new ArrayList<>();
       await()
           .atMost(LONG)
           .until(

@@ -3,20 +3,20 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.AckMode;
 import io.millrace.client.ClientDeath;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailureHeaders;
-import io.millrace.client.FailurePolicy;
-import io.millrace.client.FailurePolicy.Last;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
-import io.millrace.client.ReceivedRecord;
-import io.millrace.client.RetryInPlace;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;
 import java.util.ArrayList;
@@ -46,7 +46,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
         config()
             .withWorkers(4)
             .withListener(
-                new io.millrace.client.AssignmentListener() {
+                new io.millrace.client.consumer.RebalanceListener() {
                   @Override
                   public void onAssigned(TopicPartition partition, long offset) {
                     assignments.add("+" + partition);
@@ -220,7 +220,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> seen.size() == 299);
     await().atMost(LONG).until(() -> consumer.stats().deadLetters() == 1);
     assertThat(seen).doesNotHaveDuplicates();
-    List<ReceivedRecord> dead = readAll(ConsumerConfig.deadLetterTopic(topic, group));
+    List<ConsumerRecord> dead = readAll(ConsumerConfig.deadLetterTopic(topic, group));
     assertThat(dead).hasSize(1);
     FailureHeaders headers = FailureHeaders.of(dead.get(0));
     assertThat(value(dead.get(0))).isEqualTo("v7");
@@ -237,7 +237,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     produce(0, 40, 4);
     Consumer consumer =
         client.consumer(
-            config().withWorkers(4).withFailurePolicy(FailurePolicy.then(Last.QUARANTINE_KEY)),
+            config().withWorkers(4).withFailurePolicy(FailurePolicy.then(Action.QUARANTINE_KEY)),
             record -> {
               if (value(record).equals("v2")) {
                 throw new PermanentFailureException("poison");

@@ -2,10 +2,10 @@ package io.millrace.embedded;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.AckMode;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.MemberTimes;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.MemberTimes;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 

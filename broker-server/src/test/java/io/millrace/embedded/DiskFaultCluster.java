@@ -19,8 +19,8 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -214,7 +214,7 @@ abstract class DiskFaultCluster {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next <= acknowledged.lastKey()) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ReceivedRecord record : reader.poll(500)) {
+        for (ConsumerRecord record : reader.poll(500)) {
           assertThat(record.offset()).isEqualTo(next++);
           String expected = acknowledged.get(record.offset());
           if (expected != null) {

@@ -11,8 +11,8 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -69,7 +69,7 @@ class EmbeddedClusterIT {
     try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
       reader.assignAll("orders");
       while (values.get(0).size() + values.get(1).size() < records) {
-        for (ReceivedRecord record : reader.poll(5000)) {
+        for (ConsumerRecord record : reader.poll(5000)) {
           List<String> partition = values.get(record.partition());
           assertThat(record.offset()).isEqualTo(partition.size());
           partition.add(new String(record.value(), StandardCharsets.UTF_8));

@@ -17,9 +17,9 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.protocol.error.Outcome;
 import io.millrace.protocol.message.ReplicaHealth;
@@ -383,7 +383,7 @@ class FullDiskIT {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (seen == 0 || reader.endOffsets().values().stream().anyMatch(end -> end > 0)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        List<ReceivedRecord> records = reader.poll(500);
+        List<ConsumerRecord> records = reader.poll(500);
         seen += records.size();
         long end = reader.endOffsets().values().stream().mapToLong(Long::longValue).sum();
         if (!records.isEmpty() && records.get(records.size() - 1).offset() + 1 >= end) {

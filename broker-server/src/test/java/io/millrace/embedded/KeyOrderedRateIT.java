@@ -4,12 +4,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.ConsumerStats;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.ConsumerStats;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Random;
@@ -87,10 +87,10 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
         rate / bare,
         WORKERS,
         bare,
-        stats.mostInHand(),
+        stats.maxUnacknowledged(),
         stats.commits());
     assertThat(outOfOrder).isFalse();
-    assertThat(stats.mostInHand()).isLessThanOrEqualTo(PREFETCH);
+    assertThat(stats.maxUnacknowledged()).isLessThanOrEqualTo(PREFETCH);
     if (SECONDS >= MEASUREMENT_SECONDS) {
       assertThat(rate / MOST_PER_SECOND).isGreaterThanOrEqualTo(0.9);
     } else {
@@ -98,7 +98,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     }
   }
 
-  private void handle(ReceivedRecord record) {
+  private void handle(ConsumerRecord record) {
     String key = new String(record.key(), UTF_8);
     int number = Integer.parseInt(new String(record.value(), UTF_8).substring(1));
     Integer before = last.put(key, number);

@@ -11,8 +11,8 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.protocol.error.Outcome;
 import java.nio.charset.StandardCharsets;
@@ -132,7 +132,7 @@ class MinorityIT {
       reader.assignAll(TOPIC);
       long end = reader.endOffsets().values().iterator().next();
       for (long next = 0; next < end; ) {
-        for (ReceivedRecord record : reader.poll(1000)) {
+        for (ConsumerRecord record : reader.poll(1000)) {
           assertThat(record.offset()).isEqualTo(next++);
           seen.merge(new String(record.value(), StandardCharsets.UTF_8), 1, Integer::sum);
         }

@@ -12,8 +12,8 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -148,7 +148,7 @@ class PowerLossIT {
       long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
       while (!complete(next, reader)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ReceivedRecord record : reader.poll(500)) {
+        for (ConsumerRecord record : reader.poll(500)) {
           String value = new String(record.value(), StandardCharsets.UTF_8);
           assertThat(record.offset()).as("dense offsets").isEqualTo(next[record.partition()]++);
           assertThat(seen.merge(value, 1, Integer::sum)).as("copies of " + value).isEqualTo(1);

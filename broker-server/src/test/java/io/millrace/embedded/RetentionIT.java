@@ -14,9 +14,9 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.error.RecordsLostException;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.error.MillraceException;
@@ -382,7 +382,7 @@ class RetentionIT {
   }
 
   private static int poll(Reader reader) {
-    List<ReceivedRecord> records = reader.poll(5000);
+    List<ConsumerRecord> records = reader.poll(5000);
     return records.size();
   }
 

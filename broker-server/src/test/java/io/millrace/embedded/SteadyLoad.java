@@ -9,7 +9,7 @@ import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.protocol.error.Outcome;
 import java.nio.charset.StandardCharsets;
@@ -127,7 +127,7 @@ final class SteadyLoad implements AutoCloseable {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(END_MILLIS);
       while (log.size() < end) {
         assertThat(System.nanoTime()).as("reading to the end in time").isLessThan(deadline);
-        for (ReceivedRecord record : reader.poll(1000)) {
+        for (ConsumerRecord record : reader.poll(1000)) {
           assertThat(record.offset()).as("offsets are dense").isEqualTo(log.size());
           String text = new String(record.value(), StandardCharsets.UTF_8);
           log.add(Integer.parseInt(text.substring(1)));

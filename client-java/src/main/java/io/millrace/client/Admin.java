@@ -1,5 +1,6 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.OffsetSpan;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.protocol.message.MetadataResponse;

@@ -1,5 +1,6 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.OffsetSpan;
 import java.util.List;
 
 /**

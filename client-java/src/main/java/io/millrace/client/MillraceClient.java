@@ -1,11 +1,14 @@
 package io.millrace.client;
 
 import io.millrace.client.admin.AdminImpl;
-import io.millrace.client.consumer.ConsumerImpl;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.error.ClientClosedException;
 import io.millrace.client.error.UnreachableException;
 import io.millrace.client.internal.Callbacks;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.group.ConsumerImpl;
 import io.millrace.client.metadata.ClusterView;
 import io.millrace.client.metadata.MetadataCache;
 import io.millrace.client.net.Connections;
@@ -210,7 +213,7 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   /** Cuts every connection without a word, as when the process dies; for tests. */
-  void abandon() {
+  public void abandon() {
     context.connections().close();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.ConsumerRecord;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -52,7 +53,7 @@ public interface Reader extends AutoCloseable {
    * list. Also returns empty after {@link #wakeup}, and when the thread is interrupted, which stays
    * set.
    */
-  List<ReceivedRecord> poll(long timeoutMillis);
+  List<ConsumerRecord> poll(long timeoutMillis);
 
   /** Ends a poll that waits, or else the next one. */
   void wakeup();

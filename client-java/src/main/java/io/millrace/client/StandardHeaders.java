@@ -2,6 +2,7 @@ package io.millrace.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.batch.RecordHeader;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,7 +44,7 @@ public record StandardHeaders(
   }
 
   /** Of a message that follows from this one. */
-  public static StandardHeaders causedBy(ReceivedRecord cause, String type) {
+  public static StandardHeaders causedBy(ConsumerRecord cause, String type) {
     StandardHeaders of = of(cause.headers());
     String id = MessageIds.next().toString();
     String correlation = of.correlationId != null ? of.correlationId : of.messageId;
@@ -96,7 +97,7 @@ public record StandardHeaders(
     return headers;
   }
 
-  static void add(List<RecordHeader> headers, String name, Object value) {
+  public static void add(List<RecordHeader> headers, String name, Object value) {
     if (value != null) {
       headers.add(new RecordHeader(name, value.toString().getBytes(UTF_8)));
     }
@@ -113,7 +114,7 @@ public record StandardHeaders(
     return null;
   }
 
-  static Long number(List<RecordHeader> headers, String name) {
+  public static Long number(List<RecordHeader> headers, String name) {
     String text = text(headers, name);
     try {
       return text == null ? null : Long.valueOf(text);

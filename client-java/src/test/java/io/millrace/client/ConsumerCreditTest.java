@@ -4,6 +4,8 @@ import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.RecordHandler;
 import io.millrace.protocol.frame.ApiKind;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
@@ -82,7 +84,7 @@ class ConsumerCreditTest extends ConsumerFixture {
     others.release(100);
     await().until(() -> seen.size() == 110 - 9);
     assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(500);
-    assertThat(consumer.stats().mostInHand()).isEqualTo(10);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(10);
     hung.countDown();
     await().until(() -> seen.size() == 110);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 110));
@@ -98,7 +100,7 @@ class ConsumerCreditTest extends ConsumerFixture {
             together(10));
     await().until(() -> seen.size() == 1_000);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 1_000));
-    assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(10);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
   }
 
   /** Others of their broker have nothing, and a fetch waits there for them. */

@@ -3,6 +3,9 @@ package io.millrace.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerRecord;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -19,7 +22,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   void nothingOfADeletedTopicIsHeldAndCloseDoesNotWaitForIt() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one", "t").withAckMode(AckMode.MANUAL));
-    List<ReceivedRecord> records = new ArrayList<>();
+    List<ConsumerRecord> records = new ArrayList<>();
     await().until(() -> records.addAll(consumer.poll(10)) && records.size() == 3);
     await().until(() -> consumer.assignment().size() == 7);
     cluster.deleteTopic("one");
@@ -30,7 +33,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
               return heldByTheMember() == 6;
             });
     assertThat(consumer.ack(records.get(0))).isFalse();
-    assertThat(consumer.stats().inHand()).isZero();
+    assertThat(consumer.stats().unacknowledged()).isZero();
     // Longer than the time limit of the test.
     consumer.close(60_000);
   }
@@ -39,7 +42,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   void aTopicThatIsMadeAgainIsAnotherOne() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
-    List<ReceivedRecord> old = new ArrayList<>();
+    List<ConsumerRecord> old = new ArrayList<>();
     await().until(() -> old.addAll(consumer.poll(10)) && old.size() == 3);
     cluster.deleteTopic("one");
     cluster.createTopic("one", 1);
@@ -48,13 +51,13 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
       producer.send(Records.to("one", 0, "v3"));
       producer.send(Records.to("one", 0, "v4"));
     }
-    List<ReceivedRecord> fresh = new ArrayList<>();
+    List<ConsumerRecord> fresh = new ArrayList<>();
     await().until(() -> fresh.addAll(consumer.poll(10)) && fresh.size() == 2);
     assertThat(fresh).extracting(ConsumerFixture::value).containsExactly("v3", "v4");
     assertThat(consumer.ack(old.get(0))).isFalse();
     assertThat(consumer.ack(fresh.get(0))).isTrue();
     await().until(() -> committed("one", 0) == 1);
     await().until(() -> heldByTheMember() == 1);
-    assertThat(consumer.stats().inHand()).isEqualTo(1);
+    assertThat(consumer.stats().unacknowledged()).isEqualTo(1);
   }
 }

@@ -4,6 +4,18 @@ import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.RetryInPlace;
+import io.millrace.client.consumer.TypedHandler;
 import io.millrace.client.fake.Fault;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -47,7 +59,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
 
     Reader reader = client.reader(new ReaderConfig());
     reader.assignAll("one.g.dlq");
-    ReceivedRecord dead = Records.read(reader, 1).get(0);
+    ConsumerRecord dead = Records.read(reader, 1).get(0);
     FailureHeaders headers = FailureHeaders.of(dead);
     assertThat(dead.key()).isEqualTo(bytes("a"));
     assertThat(value(dead)).isEqualTo("a1");
@@ -69,7 +81,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     AtomicBoolean down = new AtomicBoolean(true);
     Consumer consumer =
         client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.DEAD_LETTER)),
+            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
             record -> {
               cluster.script(
                   (broker, kind, request) ->
@@ -102,7 +114,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
 
   /** Returns its listener, which everything of a consumer can reach. */
   private WeakReference<?> closedWithACopyUnderWay() {
-    AssignmentListener listener = new AssignmentListener() {};
+    RebalanceListener listener = new RebalanceListener() {};
     Consumer consumer =
         client.consumer(
             config("one")
@@ -184,7 +196,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce("one.g.retry-3", 0, 0, 1);
     produce("one", 0, 1, 1);
     client.consumer(
-        config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.DROP)), this::see);
+        config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DROP)), this::see);
     await().until(() -> committed("one.g.retry-3", 0) == 1 && committed("one", 0) == 1);
     assertThat(seen).containsExactlyInAnyOrder("v0", "v1");
   }
@@ -198,7 +210,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withFailurePolicy(
-                    FailurePolicy.then(FailurePolicy.Last.DEAD_LETTER)
+                    FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)
                         .withInPlace(new RetryInPlace().withDelays(60_000, 60_000))),
             record -> {
               inHandler.countDown();
@@ -245,7 +257,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     Consumer consumer =
         client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.QUARANTINE_KEY)),
+            config("one")
+                .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.QUARANTINE_KEY)),
             record -> {
               see(record);
               if (value(record).equals("a1")) {
@@ -272,7 +285,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withFailurePolicy(
-                    FailurePolicy.then(FailurePolicy.Last.DROP)
+                    FailurePolicy.then(FailurePolicy.Action.DROP)
                         .withInPlace(
                             new RetryInPlace()
                                 .withTries(1_000_000)

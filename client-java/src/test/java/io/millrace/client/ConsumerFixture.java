@@ -5,6 +5,10 @@ import static io.millrace.client.Records.to;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.fake.FakeCluster;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -16,14 +20,14 @@ import org.junit.jupiter.api.Timeout;
 
 /** A cluster of fakes, records in it, and a group {@code g}. */
 @Timeout(30)
-abstract class ConsumerFixture {
+public abstract class ConsumerFixture {
 
   static final TopicPartition T0 = new TopicPartition("t", 0);
 
-  FakeCluster cluster;
-  MillraceClient client;
+  public FakeCluster cluster;
+  public MillraceClient client;
   private final List<MillraceClient> others = new ArrayList<>();
-  final List<String> seen = Collections.synchronizedList(new ArrayList<>());
+  public final List<String> seen = Collections.synchronizedList(new ArrayList<>());
 
   @BeforeEach
   void start() {
@@ -44,13 +48,13 @@ abstract class ConsumerFixture {
     return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
   }
 
-  MillraceClient other() {
+  public MillraceClient other() {
     MillraceClient other = newClient();
     others.add(other);
     return other;
   }
 
-  void produce(String topic, int partition, int from, int count) {
+  public void produce(String topic, int partition, int from, int count) {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = from; i < from + count; i++) {
         producer.send(to(topic, partition, "v" + i));
@@ -58,7 +62,7 @@ abstract class ConsumerFixture {
     }
   }
 
-  void produceKeyed(String topic, String... keysAndValues) {
+  public void produceKeyed(String topic, String... keysAndValues) {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (String each : keysAndValues) {
         producer.send(keyed(topic, each.substring(0, 1), each));
@@ -66,29 +70,29 @@ abstract class ConsumerFixture {
     }
   }
 
-  static ConsumerConfig config(String... topics) {
+  public static ConsumerConfig config(String... topics) {
     return ConsumerConfig.of("g", topics)
         .withTimes(new MemberTimes().withSessionTimeoutMillis(1_500).withCommitIntervalMillis(10));
   }
 
-  void see(ReceivedRecord record) {
+  public void see(ConsumerRecord record) {
     seen.add(value(record));
   }
 
-  static String value(ReceivedRecord record) {
+  static String value(ConsumerRecord record) {
     return new String(record.value(), UTF_8);
   }
 
-  static List<String> numbers(int from, int count) {
+  public static List<String> numbers(int from, int count) {
     return IntStream.range(from, from + count).mapToObj(i -> "v" + i).toList();
   }
 
-  long committed(String topic, int partition) {
+  public long committed(String topic, int partition) {
     return cluster.committed("g", topic, partition);
   }
 
-  static List<ReceivedRecord> poll(Consumer consumer) {
-    List<ReceivedRecord> records = new ArrayList<>();
+  public static List<ConsumerRecord> poll(Consumer consumer) {
+    List<ConsumerRecord> records = new ArrayList<>();
     await().until(() -> records.addAll(consumer.poll(100)));
     return records;
   }

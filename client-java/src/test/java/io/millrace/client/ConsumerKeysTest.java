@@ -6,6 +6,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.PausedKey;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -68,7 +72,7 @@ class ConsumerKeysTest extends ConsumerFixture {
         config("one")
             .withPrefetch(100)
             .withWorkers(8)
-            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.PAUSE_KEY));
+            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.PAUSE_KEY));
     MillraceClient first = other();
     Consumer consumer =
         first.consumer(
@@ -80,7 +84,7 @@ class ConsumerKeysTest extends ConsumerFixture {
               see(record);
             });
     await().until(() -> seen.size() == 2_000);
-    assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(100);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
     List<PausedKey> paused = consumer.pausedKeys();
     assertThat(paused).hasSize(1);
     assertThat(paused.get(0).key()).isEqualTo(bytes("bad"));
@@ -111,7 +115,7 @@ class ConsumerKeysTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withPrefetch(1)
-                .withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.PAUSE_KEY)),
+                .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.PAUSE_KEY)),
             record -> {
               if (broken.get() && value(record).equals("a1")) {
                 throw new io.millrace.client.error.PermanentFailureException("not yet");
@@ -125,7 +129,7 @@ class ConsumerKeysTest extends ConsumerFixture {
     assertThat(seen).containsExactly("b1", "b2", "a1", "a2", "a3");
     assertThat(consumer.pausedKeys()).isEmpty();
     await().until(() -> committed("one", 0) == 5);
-    assertThat(consumer.stats().mostInHand()).isEqualTo(1);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
   }
 
   @Test
@@ -157,6 +161,6 @@ class ConsumerKeysTest extends ConsumerFixture {
             config("one").withPrefetch(5_000).withWorkers(8), record -> handled.incrementAndGet());
     await().until(() -> handled.get() == 30_000);
     await().until(() -> committed("one", 0) == 30_000);
-    assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(1_000);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(1_000);
   }
 }

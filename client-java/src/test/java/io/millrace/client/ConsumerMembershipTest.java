@@ -3,6 +3,10 @@ package io.millrace.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.MemberTimes;
+import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.fake.Fault;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -167,7 +171,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withListener(
-                    new AssignmentListener() {
+                    new RebalanceListener() {
                       @Override
                       public void onLost(TopicPartition partition) {
                         lost.add(partition);
@@ -193,7 +197,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   /** Notes beginnings and ends. */
-  private final class Heard implements AssignmentListener {
+  private final class Heard implements RebalanceListener {
     @Override
     public void onAssigned(TopicPartition partition, long offset) {
       seen.add("assigned");

@@ -4,6 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.PostponedException;
@@ -55,8 +60,8 @@ class ConsumerMisuseTest extends ConsumerFixture {
   @EnumSource(Misuse.class)
   void whateverAHandlerThrowsIsAFailureAndTheNextRecordIsHandled(Misuse misuse) {
     produce("one", 0, 0, 3);
-    for (FailurePolicy.Last last :
-        List.of(FailurePolicy.Last.DEAD_LETTER, FailurePolicy.Last.DROP)) {
+    for (FailurePolicy.Action last :
+        List.of(FailurePolicy.Action.DEAD_LETTER, FailurePolicy.Action.DROP)) {
       ConsumerConfig config =
           ConsumerConfig.of("g-" + last, "one")
               .withFailurePolicy(FailurePolicy.then(last).withClassifier(misuse.classifier));
@@ -117,7 +122,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
     cluster.moveLeader("one.g.dlq", 0, 0);
     Consumer consumer =
         client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.DEAD_LETTER)),
+            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
             record -> {
               see(record);
               throw new PermanentFailureException("poison");
@@ -133,7 +138,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
     produce("one", 0, 0, 1);
     Consumer consumer =
         client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.DEAD_LETTER)),
+            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
             record -> {
               throw new PermanentFailureException("poison");
             });

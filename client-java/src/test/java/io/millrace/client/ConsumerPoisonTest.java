@@ -4,7 +4,12 @@ import static io.millrace.client.Records.keyed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.FailurePolicy.Last;
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;
 import java.time.Duration;
@@ -44,7 +49,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
     RetryInPlace forEver = new RetryInPlace().withTries(1_000_000).withDelays(1, 5);
     return switch (policy) {
       case IN_PLACE ->
-          FailurePolicy.then(Last.DROP)
+          FailurePolicy.then(Action.DROP)
               .withInPlace(forEver)
               .withCircuitBreaker(CircuitBreaker.never());
       case RETRY_TOPICS ->
@@ -53,12 +58,12 @@ class ConsumerPoisonTest extends ConsumerFixture {
               .withRetryDelaysMillis(List.of(20L, 40L))
               // When the other keys are done, everything fails.
               .withCircuitBreaker(CircuitBreaker.never());
-      case DEAD_LETTER -> FailurePolicy.then(Last.DEAD_LETTER);
-      case PAUSE_KEY -> FailurePolicy.then(Last.PAUSE_KEY);
-      case QUARANTINE_KEY -> FailurePolicy.then(Last.QUARANTINE_KEY);
+      case DEAD_LETTER -> FailurePolicy.then(Action.DEAD_LETTER);
+      case PAUSE_KEY -> FailurePolicy.then(Action.PAUSE_KEY);
+      case QUARANTINE_KEY -> FailurePolicy.then(Action.QUARANTINE_KEY);
       // Sensitive, and retries without a budget; still one key is not everything.
       case CIRCUIT_BREAKER ->
-          FailurePolicy.then(Last.DROP)
+          FailurePolicy.then(Action.DROP)
               .withInPlace(forEver.withDelays(5, 10).withBudget(1, 1_000_000))
               .withCircuitBreaker(new CircuitBreaker(50, 0.5, 5_000, 3));
     };
@@ -89,7 +94,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
         "%s: %d records of other keys in %d ms, longest gap %d ms, without poison in %d ms%n",
         policy, OTHERS, poisoned, longestGapMillis, healthy);
     assertThat(poisoned).isLessThan(2 * healthy + 300);
-    assertThat(made[0].stats().mostInHand()).isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
+    assertThat(made[0].stats().maxUnacknowledged()).isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
     became(policy, made[0], poison);
   }
 
@@ -137,7 +142,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
         assertThat(consumer.stats().dropped()).isZero();
         assertThat(consumer.commit(5_000)).isTrue();
         assertThat(committed("one", 0)).isZero();
-        assertThat(consumer.stats().inHand()).isEqualTo(poison);
+        assertThat(consumer.stats().unacknowledged()).isEqualTo(poison);
       }
       case RETRY_TOPICS -> {
         await()
@@ -155,7 +160,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
       case PAUSE_KEY -> {
         await().until(() -> consumer.pausedKeys().get(0).records() == poison);
         assertThat(consumer.stats().failed()).isEqualTo(1);
-        assertThat(consumer.stats().inHand()).isZero();
+        assertThat(consumer.stats().unacknowledged()).isZero();
         assertThat(consumer.commit(5_000)).isTrue();
         assertThat(committed("one", 0)).isZero();
       }

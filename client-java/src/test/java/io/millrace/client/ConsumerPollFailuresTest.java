@@ -5,7 +5,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.FailurePolicy.Last;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.Ordering;
+import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;
@@ -25,7 +34,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   private static final Exception DOWN = new RetryableFailureException("down");
   private static final Exception POISON = new PermanentFailureException("poison");
 
-  private static FailurePolicy inPlace(Last last, int tries, long delayMillis) {
+  private static FailurePolicy inPlace(Action last, int tries, long delayMillis) {
     return FailurePolicy.then(last)
         .withInPlace(
             new RetryInPlace()
@@ -40,8 +49,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   /** In mode MANUAL, where a poll leaves what came before alone. */
-  private static List<ReceivedRecord> poll(Consumer consumer, int count) {
-    List<ReceivedRecord> records = new ArrayList<>();
+  private static List<ConsumerRecord> poll(Consumer consumer, int count) {
+    List<ConsumerRecord> records = new ArrayList<>();
     await()
         .until(
             () -> {
@@ -52,13 +61,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     return records;
   }
 
-  private static List<String> values(List<ReceivedRecord> records) {
+  private static List<String> values(List<ConsumerRecord> records) {
     return records.stream().map(ConsumerFixture::value).toList();
   }
 
   /** As an application does: what is not its own any more it leaves alone. */
-  private void handle(Consumer consumer, Predicate<ReceivedRecord> fails, Exception failure) {
-    for (ReceivedRecord record : consumer.poll(20)) {
+  private void handle(Consumer consumer, Predicate<ConsumerRecord> fails, Exception failure) {
+    for (ConsumerRecord record : consumer.poll(20)) {
       if (!consumer.isCurrent(record)) {
         continue;
       }
@@ -76,8 +85,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void aFailedRecordComesAgainAfterItsBackOffAndWhatIsBehindItOfItsKeyAfterIt() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
-    Consumer consumer = manual(inPlace(Last.DEAD_LETTER, 3, 300));
-    List<ReceivedRecord> first = poll(consumer, 5);
+    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 300));
+    List<ConsumerRecord> first = poll(consumer, 5);
     assertThat(values(first)).containsExactly("a1", "b1", "a2", "b2", "a3");
     long failedAt = System.nanoTime();
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
@@ -92,7 +101,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(1L, 3L);
 
     for (String expected : List.of("a1", "a2", "a3")) {
-      List<ReceivedRecord> again = poll(consumer, 1);
+      List<ConsumerRecord> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
       // One at a time: the next of the key comes when this one is done.
       assertThat(consumer.poll(0)).isEmpty();
@@ -100,19 +109,19 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         long waited = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - failedAt);
         assertThat(waited).isGreaterThanOrEqualTo(240);
       }
-      assertThat(consumer.stats().inHand()).isEqualTo(4 - expected.charAt(1) + '0');
+      assertThat(consumer.stats().unacknowledged()).isEqualTo(4 - expected.charAt(1) + '0');
       assertThat(consumer.ack(again.get(0))).isTrue();
     }
     assertThat(consumer.commit(2_000)).isTrue();
     assertThat(committed("one", 0)).isEqualTo(5);
-    assertThat(consumer.stats().inHand()).isZero();
+    assertThat(consumer.stats().unacknowledged()).isZero();
     assertThat(consumer.stats().failed()).isEqualTo(1);
     assertThat(consumer.stats().retriedInPlace()).isEqualTo(1);
     assertThat(consumer.stats().handled()).isEqualTo(5);
 
     // The key is an ordinary one again.
     produceKeyed("one", "a4", "a5");
-    List<ReceivedRecord> later = poll(consumer, 2);
+    List<ConsumerRecord> later = poll(consumer, 2);
     assertThat(values(later)).containsExactly("a4", "a5");
     assertThat(later).allMatch(consumer::ack);
   }
@@ -121,7 +130,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void theNextPollDoesNotCountAFailedRecordAsProcessed() {
     produceKeyed("one", "a1", "b1", "a2");
     Consumer consumer =
-        client.consumer(config("one").withFailurePolicy(inPlace(Last.DEAD_LETTER, 3, 700)));
+        client.consumer(config("one").withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 700)));
     AtomicBoolean failed = new AtomicBoolean();
     await()
         .until(
@@ -152,37 +161,37 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       sent.add(key + "1");
     }
     produceKeyed("one", sent.toArray(String[]::new));
-    Consumer consumer = manual(inPlace(Last.DEAD_LETTER, 2, 1_500));
-    List<ReceivedRecord> first = poll(consumer, 5);
+    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 2, 1_500));
+    List<ConsumerRecord> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
     // No credit is free: two wait for their retry, three are out.
     assertThat(consumer.poll(50)).isEmpty();
     first.subList(2, 5).forEach(consumer::ack);
     assertThat(values(poll(consumer, 3))).containsExactly("f1", "g1", "h1");
-    assertThat(consumer.stats().inHand()).isEqualTo(5);
-    List<ReceivedRecord> again = poll(consumer, 2);
+    assertThat(consumer.stats().unacknowledged()).isEqualTo(5);
+    List<ConsumerRecord> again = poll(consumer, 2);
     assertThat(values(again)).containsExactlyInAnyOrder("a1", "b1");
     again.forEach(consumer::ack);
     assertThat(values(poll(consumer, 2))).containsExactly("i1", "j1");
-    assertThat(consumer.stats().mostInHand()).isEqualTo(5);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(5);
   }
 
   @Test
   void anOlderRecordThatFailsAfterAYoungerOneOfItsKeyStandsAlone() {
     produceKeyed("one", "a1", "a2", "a3");
-    Consumer consumer = manual(inPlace(Last.DEAD_LETTER, 3, 50));
-    List<ReceivedRecord> first = poll(consumer, 3);
+    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 50));
+    List<ConsumerRecord> first = poll(consumer, 3);
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
-    List<ReceivedRecord> second = poll(consumer, 1);
+    List<ConsumerRecord> second = poll(consumer, 1);
     assertThat(values(second)).containsExactly("a2");
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.isCurrent(second.get(0))).isTrue();
-    List<ReceivedRecord> third = poll(consumer, 1);
+    List<ConsumerRecord> third = poll(consumer, 1);
     assertThat(values(third)).containsExactly("a1");
     assertThat(consumer.ack(third.get(0))).isTrue();
     assertThat(consumer.ack(second.get(0))).isTrue();
-    List<ReceivedRecord> fourth = poll(consumer, 1);
+    List<ConsumerRecord> fourth = poll(consumer, 1);
     assertThat(values(fourth)).containsExactly("a3");
     assertThat(consumer.ack(fourth.get(0))).isTrue();
     assertThat(consumer.commit(2_000)).isTrue();
@@ -197,8 +206,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             config("one")
                 .withAckMode(AckMode.MANUAL)
                 .withOrdering(Ordering.NONE)
-                .withFailurePolicy(inPlace(Last.DEAD_LETTER, 3, 50)));
-    List<ReceivedRecord> first = poll(consumer, 2);
+                .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 50)));
+    List<ConsumerRecord> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.ack(first.get(1))).isTrue();
     assertThat(values(poll(consumer, 1))).containsExactly("a1");
@@ -240,17 +249,17 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
   @Test
   void afterADeadLetterItsKeyGoesOnAndADroppedRecordIsGone() {
-    for (Last last : List.of(Last.DEAD_LETTER, Last.DROP)) {
+    for (Action last : List.of(Action.DEAD_LETTER, Action.DROP)) {
       produceKeyed("one", "a1", "a2");
       Consumer consumer = manual(FailurePolicy.then(last));
-      List<ReceivedRecord> first = poll(consumer, 2);
+      List<ConsumerRecord> first = poll(consumer, 2);
       assertThat(consumer.fail(first.get(0), POISON)).isTrue();
-      List<ReceivedRecord> second = poll(consumer, 1);
+      List<ConsumerRecord> second = poll(consumer, 1);
       assertThat(values(second)).containsExactly("a2");
       assertThat(consumer.ack(second.get(0))).isTrue();
       assertThat(consumer.commit(2_000)).isTrue();
-      assertThat(consumer.stats().deadLetters()).isEqualTo(last == Last.DEAD_LETTER ? 1 : 0);
-      assertThat(consumer.stats().dropped()).isEqualTo(last == Last.DROP ? 1 : 0);
+      assertThat(consumer.stats().deadLetters()).isEqualTo(last == Action.DEAD_LETTER ? 1 : 0);
+      assertThat(consumer.stats().dropped()).isEqualTo(last == Action.DROP ? 1 : 0);
       consumer.close();
     }
     assertThat(committed("one", 0)).isEqualTo(4);
@@ -262,15 +271,15 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void aPausedKeyWaitsWithoutCreditUntilItIsResumed() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "b3", "a3", "b4", "b5", "b6");
-    Consumer consumer = manual(FailurePolicy.then(Last.PAUSE_KEY));
-    List<ReceivedRecord> first = poll(consumer, 5);
+    Consumer consumer = manual(FailurePolicy.then(Action.PAUSE_KEY));
+    List<ConsumerRecord> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
     // All five of the prefetch serve the other key.
-    List<ReceivedRecord> others = poll(consumer, 3);
+    List<ConsumerRecord> others = poll(consumer, 3);
     assertThat(values(others)).containsExactly("b4", "b5", "b6");
     others.forEach(consumer::ack);
-    await().until(() -> consumer.poll(0).isEmpty() && consumer.stats().inHand() == 0);
+    await().until(() -> consumer.poll(0).isEmpty() && consumer.stats().unacknowledged() == 0);
     PausedKey paused = consumer.pausedKeys().get(0);
     assertThat(paused.key()).isEqualTo(bytes("a"));
     assertThat(paused.records()).isEqualTo(3);
@@ -281,13 +290,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
     assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
     for (String expected : List.of("a1", "a2", "a3")) {
-      List<ReceivedRecord> again = poll(consumer, 1);
+      List<ConsumerRecord> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
       assertThat(consumer.ack(again.get(0))).isTrue();
     }
     assertThat(consumer.commit(2_000)).isTrue();
     assertThat(committed("one", 0)).isEqualTo(9);
-    assertThat(consumer.stats().mostInHand()).isLessThanOrEqualTo(5);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(5);
   }
 
   @Test
@@ -334,8 +343,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void quarantineSendsTheWholeKeyToTheDeadLettersInOrderUnhandled() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3", "a4");
-    Consumer consumer = manual(FailurePolicy.then(Last.QUARANTINE_KEY));
-    List<ReceivedRecord> first = poll(consumer, 5);
+    Consumer consumer = manual(FailurePolicy.then(Action.QUARANTINE_KEY));
+    List<ConsumerRecord> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
     List<String> others = new ArrayList<>();
@@ -370,7 +379,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withFailurePolicy(
-                    inPlace(Last.DROP, 1_000, 1)
+                    inPlace(Action.DROP, 1_000, 1)
                         .withCircuitBreaker(new CircuitBreaker(10, 0.5, 2_000, 2))));
     AtomicBoolean down = new AtomicBoolean(true);
     await()
@@ -383,7 +392,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             });
     assertThat(consumer.poll(50)).isEmpty();
     down.set(false);
-    List<ReceivedRecord> trials = poll(consumer);
+    List<ConsumerRecord> trials = poll(consumer);
     assertThat(trials).hasSize(2);
     assertThat(consumer.health()).contains("poll returns a few");
     trials.forEach(this::see);
@@ -405,10 +414,10 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void whatIsGoneWithItsPartitionCannotFailAndDoesNotHoldUpItsKey() {
     produceKeyed("one", "a1", "a2");
-    Consumer consumer = manual(inPlace(Last.DEAD_LETTER, 1_000, 1));
-    List<ReceivedRecord> first = poll(consumer, 2);
+    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 1_000, 1));
+    List<ConsumerRecord> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
-    List<ReceivedRecord> second = poll(consumer, 1);
+    List<ConsumerRecord> second = poll(consumer, 1);
     long epoch = cluster.claimEpoch("g", "one", 0);
     cluster.fence("g", "one", 0, epoch + 500);
     await()
@@ -448,16 +457,16 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         client.consumer(
             config("t")
                 .withAckMode(AckMode.MANUAL)
-                .withFailurePolicy(inPlace(Last.DEAD_LETTER, 3, 1)));
-    List<ReceivedRecord> all = poll(consumer, 12);
+                .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 1)));
+    List<ConsumerRecord> all = poll(consumer, 12);
     Consumer next = other().consumer(config("t"), this::see);
     await().until(() -> consumer.assignment().size() == 3);
-    List<ReceivedRecord> moving =
+    List<ConsumerRecord> moving =
         all.stream()
             .filter(r -> !consumer.assignment().contains(new TopicPartition("t", r.partition())))
-            .sorted(Comparator.comparing(ReceivedRecord::partition))
+            .sorted(Comparator.comparing(ConsumerRecord::partition))
             .toList();
-    for (ReceivedRecord record : moving) {
+    for (ConsumerRecord record : moving) {
       // The second of each partition is taken back with the first.
       assertThat(consumer.fail(record, DOWN)).isEqualTo(record.offset() == 0);
     }
@@ -473,8 +482,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void givingAPartitionBackWaitsForNoBackOff() {
     produceKeyed("one", "a1", "a2");
-    Consumer consumer = manual(inPlace(Last.DEAD_LETTER, 3, 60_000));
-    List<ReceivedRecord> first = poll(consumer, 2);
+    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 60_000));
+    List<ConsumerRecord> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     long start = System.nanoTime();
     consumer.close();
@@ -490,7 +499,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void failIsForPollAndForRecordsThatCanComeAgain() {
     produceKeyed("one", "a1");
     Consumer atMostOnce = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
-    ReceivedRecord record = poll(atMostOnce).get(0);
+    ConsumerRecord record = poll(atMostOnce).get(0);
     assertThat(atMostOnce.isCurrent(record)).isTrue();
     assertThatThrownBy(() -> atMostOnce.fail(record, DOWN))
         .isInstanceOf(InvalidArgumentException.class)

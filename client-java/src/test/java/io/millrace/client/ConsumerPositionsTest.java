@@ -5,6 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.RecordsLostException;
 import io.millrace.client.fake.Fault;
@@ -98,7 +103,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .withListener(
-                    new AssignmentListener() {
+                    new RebalanceListener() {
                       @Override
                       public void onRecordsLost(TopicPartition partition, long records) {
                         told.add(records);
@@ -115,7 +120,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void whatAnEarlierOwnerHadProcessedIsNotLostAndTheClaimHolds() {
     produce("one", 0, 0, 20);
     Consumer first = client.consumer(config("one").withAckMode(AckMode.MANUAL));
-    List<ReceivedRecord> records = new ArrayList<>();
+    List<ConsumerRecord> records = new ArrayList<>();
     await().until(() -> records.addAll(first.poll(100)) | records.size() == 20);
     records.subList(5, 20).forEach(first::ack);
     first.close();
@@ -251,9 +256,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
     assertThat(consumer.commit(2_000)).isTrue();
     assertThat(committed("one", 0)).isEqualTo(10);
     produce("one", 0, 10, 1);
-    List<ReceivedRecord> next = poll(consumer);
+    List<ConsumerRecord> next = poll(consumer);
     assertThat(Records.values(next)).containsExactly("v10");
-    assertThat(consumer.stats().inHand()).isEqualTo(1);
+    assertThat(consumer.stats().unacknowledged()).isEqualTo(1);
   }
 
   @Test

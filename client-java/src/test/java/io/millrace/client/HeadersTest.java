@@ -3,6 +3,9 @@ package io.millrace.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.protocol.batch.RecordHeader;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -13,8 +16,8 @@ import org.junit.jupiter.api.Test;
 
 class HeadersTest {
 
-  private static ReceivedRecord record(List<RecordHeader> headers) {
-    return new ReceivedRecord("t", 3, 77, 1_000, null, null, headers);
+  private static ConsumerRecord record(List<RecordHeader> headers) {
+    return new ConsumerRecord("t", 3, 77, 1_000, null, null, headers);
   }
 
   @Test

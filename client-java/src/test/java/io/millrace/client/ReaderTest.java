@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.error.ClientClosedException;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.LogTruncatedException;
@@ -102,7 +103,7 @@ class ReaderTest {
         client
             .producer(new ProducerConfig())
             .send(new ProducerRecord("t", 0, bytes("k"), bytes("v"), headers, 77L)));
-    ReceivedRecord record = read(reader(new ReaderConfig()), 1).get(0);
+    ConsumerRecord record = read(reader(new ReaderConfig()), 1).get(0);
     assertThat(record.topic()).isEqualTo("t");
     assertThat(record.partition()).isZero();
     assertThat(record.offset()).isZero();
@@ -173,7 +174,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(20).withMaxPollRecords(10));
     int got = 0;
     while (got < 400) {
-      List<ReceivedRecord> records = reader.poll(1_000);
+      List<ConsumerRecord> records = reader.poll(1_000);
       assertThat(records.size()).isLessThanOrEqualTo(10);
       got += records.size();
     }
@@ -192,7 +193,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(3));
     List<String> all = new ArrayList<>();
     while (all.size() < 50) {
-      List<ReceivedRecord> records = reader.poll(2_000);
+      List<ConsumerRecord> records = reader.poll(2_000);
       assertThat(records.size()).isBetween(1, 3);
       all.addAll(values(records));
     }
@@ -210,7 +211,7 @@ class ReaderTest {
     Map<Integer, List<String>> perPartition = new HashMap<>();
     int got = 0;
     while (got < 240) {
-      List<ReceivedRecord> records = reader.poll(2_000);
+      List<ConsumerRecord> records = reader.poll(2_000);
       assertThat(records.size()).as(reader.health()).isBetween(1, 4);
       got += records.size();
       records.forEach(
@@ -492,7 +493,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
     read(reader, 10);
     cluster.deleteBelow("t", 0, 60);
-    List<ReceivedRecord> before = new ArrayList<>();
+    List<ConsumerRecord> before = new ArrayList<>();
     RecordsLostException lost =
         catchThrowableOfType(
             RecordsLostException.class,
@@ -575,7 +576,7 @@ class ReaderTest {
     TopicPartition t1 = new TopicPartition("t", 1);
     Reader reader = reader(new ReaderConfig(), T0, t1);
     reader.seek(T0, 1_000);
-    List<ReceivedRecord> records = new ArrayList<>();
+    List<ConsumerRecord> records = new ArrayList<>();
     int failures = 0;
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(10);
     while ((records.size() < 10 || failures == 0) && System.nanoTime() < deadline) {

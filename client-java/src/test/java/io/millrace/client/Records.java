@@ -2,6 +2,7 @@ package io.millrace.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.MillraceException;
 import java.util.ArrayList;
 import java.util.List;
@@ -55,8 +56,8 @@ public final class Records {
   }
 
   /** Polls until so many records are there. */
-  public static List<ReceivedRecord> read(Reader reader, int count) {
-    List<ReceivedRecord> records = new ArrayList<>();
+  public static List<ConsumerRecord> read(Reader reader, int count) {
+    List<ConsumerRecord> records = new ArrayList<>();
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(WAIT_SECONDS);
     while (records.size() < count) {
       records.addAll(reader.poll(200));
@@ -74,7 +75,7 @@ public final class Records {
     return records;
   }
 
-  public static List<String> values(List<ReceivedRecord> records) {
+  public static List<String> values(List<ConsumerRecord> records) {
     return records.stream().map(r -> new String(r.value(), UTF_8)).toList();
   }
 }

@@ -6,20 +6,20 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailurePolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Prefetch;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
-import io.millrace.client.RecordHandler;
-import io.millrace.client.RetryInPlace;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.PermanentFailureException;
-import io.millrace.tools.dlq.Letters;
+import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -71,7 +71,7 @@ class DlqIT {
     return client.consumer(
         ConsumerConfig.of("g", topic)
             .withWorkers(4)
-            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Last.DEAD_LETTER)),
+            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
         handler);
   }
 
@@ -108,7 +108,7 @@ class DlqIT {
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
         .contains("g\t")
-        .doesNotContain(Letters.MARKS);
+        .doesNotContain(DeadLetters.PROGRESS_GROUP);
 
     List<String> seen = Collections.synchronizedList(new ArrayList<>());
     Consumer working =

@@ -5,13 +5,13 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
-import io.millrace.client.CircuitBreaker;
 import io.millrace.client.ClientConfig;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailurePolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.error.RetryableFailureException;
 import java.nio.file.Path;
 import java.time.Duration;

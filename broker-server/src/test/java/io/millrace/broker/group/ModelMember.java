@@ -2,7 +2,7 @@ package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.state.GroupOutcome;
-import io.millrace.client.consumer.RealMembership;
+import io.millrace.client.internal.group.RealMembership;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -150,7 +150,7 @@ final class ModelMember {
     } else if (error == ErrorCode.MEMBER_FENCED) {
       die();
     } else if (error == ErrorCode.NONE) {
-      takeOver(membership.answered(call.number, (GroupHeartbeatResponse) call.answer));
+      takeOver(membership.onResponse(call.number, (GroupHeartbeatResponse) call.answer));
     }
   }
 
@@ -220,7 +220,7 @@ final class ModelMember {
     GroupOutcome outcome = model.claim(partition, mine.epoch(), id);
     if (!outcome.taken()) {
       held.remove(partition);
-      membership.refused(mine.claim, outcome.after().fenceEpoch()).forEach(this::hold);
+      membership.rejected(mine.claim, outcome.after().fenceEpoch()).forEach(this::hold);
       send();
       return;
     }

@@ -1,7 +1,7 @@
 package io.millrace.client.reader;
 
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.error.UnreadableBatchException;
 import io.millrace.client.internal.Ticks;
 import io.millrace.protocol.batch.BatchReader;
@@ -44,7 +44,7 @@ final class Handover {
 
   /** Takes what is handed over, on the caller's thread. */
   interface Sink {
-    void take(Cursor cursor, ReceivedRecord record);
+    void take(Cursor cursor, ConsumerRecord record);
   }
 
   /**
@@ -187,8 +187,8 @@ final class Handover {
       }
     }
 
-    private ReceivedRecord received(RecordView record) {
-      return new ReceivedRecord(
+    private ConsumerRecord received(RecordView record) {
+      return new ConsumerRecord(
           cursor.partition.topic(),
           cursor.partition.partition(),
           record.offset(),

@@ -5,8 +5,8 @@ import io.millrace.client.Checks;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.error.ClientClosedException;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.UnknownTopicException;
@@ -214,7 +214,7 @@ public final class ReaderImpl implements Reader {
   // ------------------------------------------------------------------------------ reading
 
   @Override
-  public List<ReceivedRecord> poll(long timeoutMillis) {
+  public List<ConsumerRecord> poll(long timeoutMillis) {
     Checks.atLeast("timeoutMillis", timeoutMillis, 0);
     locked(
         () ->
@@ -229,7 +229,7 @@ public final class ReaderImpl implements Reader {
     fetches.pump();
     long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
     while (true) {
-      List<ReceivedRecord> records = new ArrayList<>();
+      List<ConsumerRecord> records = new ArrayList<>();
       handover.collect(config.maxPollRecords(), (cursor, record) -> records.add(record));
       if (!records.isEmpty()) {
         fetches.pump();

@@ -2,8 +2,8 @@ package io.millrace.client.reader;
 
 import com.google.protobuf.ByteString;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.Ticks;
 import io.millrace.client.metadata.OffsetLookup;
@@ -57,7 +57,7 @@ public final class RecordFeed {
   }
 
   /** A record with the partition that it came from. */
-  public record Fed(Part part, ReceivedRecord record) {}
+  public record Fed(Part part, ConsumerRecord record) {}
 
   private final ReaderConfig config;
   private final ReaderState state = new ReaderState();

@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.Reader;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.Words;
@@ -34,9 +34,9 @@ final class ConsumeBench {
     long lastRecordNanos = startNanos;
     while (read < records && !stop) {
       long begin = System.nanoTime();
-      List<ReceivedRecord> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
       long now = System.nanoTime();
-      for (ReceivedRecord record : polled) {
+      for (ConsumerRecord record : polled) {
         window.done(now, now - begin, bytes(record));
       }
       read += polled.size();
@@ -66,7 +66,7 @@ final class ConsumeBench {
     progress.clear();
   }
 
-  private static long bytes(ReceivedRecord record) {
+  private static long bytes(ConsumerRecord record) {
     return (record.key() == null ? 0 : record.key().length)
         + (record.value() == null ? 0 : record.value().length);
   }

@@ -29,8 +29,8 @@ final class DlqListCommand implements Callable<Integer> {
     try (MillraceClient client = connect.connect(root)) {
       var rows = new Rows(List.of("topic", "open", "stored"));
       for (String topic : Calls.await(client.admin().listTopics(), connect.requestTimeout())) {
-        if (topic.endsWith(Letters.SUFFIX)) {
-          Letters letters = new Letters(client, topic, connect.requestTimeout());
+        if (topic.endsWith(DeadLetters.SUFFIX)) {
+          DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
           rows.add(topic, letters.open(), letters.stored());
         }
       }

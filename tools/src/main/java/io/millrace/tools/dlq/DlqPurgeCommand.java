@@ -28,7 +28,7 @@ final class DlqPurgeCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Mixin private LetterOptions which;
+  @Mixin private DeadLetterOptions options;
 
   @Option(names = "--dry-run", description = "Say how many it would be, and change nothing")
   private boolean dryRun;
@@ -39,12 +39,12 @@ final class DlqPurgeCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    LetterOptions.Choice choice = which.choice(LetterOptions.Choice.ALL);
-    String topic = which.topic();
+    DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
+    String topic = options.topic();
     try (MillraceClient client = connect.connect(root)) {
-      Letters letters = new Letters(client, topic, connect.requestTimeout());
-      boolean all = choice.isAll();
-      long purged = all ? letters.open() : mark(letters, choice);
+      DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
+      boolean all = selection.isAll();
+      long purged = all ? letters.open() : mark(letters, selection);
       if (all && !dryRun) {
         for (TopicPartition tp : letters.partitions()) {
           // An offset of before, so that letters that come meanwhile stay.
@@ -54,19 +54,20 @@ final class DlqPurgeCommand implements Callable<Integer> {
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("topic", topic);
       fields.put(dryRun ? "wouldPurge" : "purged", purged);
-      fields.put("open", new Letters(client, topic, connect.requestTimeout()).open());
+      fields.put("open", new DeadLetters(client, topic, connect.requestTimeout()).open());
       root.output().fields(fields);
     }
     return ExitCodes.OK;
   }
 
-  private long mark(Letters letters, LetterOptions.Choice choice) throws InterruptedException {
-    Letters.Marker marker = letters.marker();
+  private long mark(DeadLetters letters, DeadLetterOptions.Selection selection)
+      throws InterruptedException {
+    DeadLetters.Marker marker = letters.marker();
     long[] count = {0};
     letters.forEachOpen(
-        choice,
+        selection,
         letter -> {
-          marker.requireRoomFor(letter);
+          marker.checkCanMark(letter);
           marker.add(letter);
           if (++count[0] % MARK_EVERY == 0 && !dryRun) {
             marker.store();

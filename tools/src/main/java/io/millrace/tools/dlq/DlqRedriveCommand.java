@@ -27,13 +27,13 @@ import picocli.CommandLine.Option;
           + " them; else to the topic they came from. It stops when too many come back."
     })
 final class DlqRedriveCommand implements Callable<Integer> {
-  private static final long LEAST_RETURNED = 5;
+  private static final long MIN_RETURNED = 5;
 
   private final MillraceCommand root;
 
   @Mixin private ConnectOptions connect;
 
-  @Mixin private LetterOptions which;
+  @Mixin private DeadLetterOptions options;
 
   @Option(
       names = "--rate",
@@ -68,11 +68,11 @@ final class DlqRedriveCommand implements Callable<Integer> {
               + stopAt
               + ": rate is 0 or more, stop-at is above 0 and at most 100");
     }
-    LetterOptions.Choice choice = which.choice(LetterOptions.Choice.ALL);
-    String topic = which.topic();
+    DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
+    String topic = options.topic();
     try (MillraceClient client = connect.connect(root)) {
-      Letters letters = new Letters(client, topic, connect.requestTimeout());
-      var plan = new Redrive.Plan(choice, rate, stopAt / 100, LEAST_RETURNED);
+      DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
+      var plan = new Redrive.Plan(selection, rate, stopAt / 100, MIN_RETURNED);
       var redrive = new Redrive(client, letters, plan, connect.requestTimeout());
       if (dryRun) {
         dryRun(letters, plan, redrive);
@@ -84,17 +84,17 @@ final class DlqRedriveCommand implements Callable<Integer> {
       fields.put("redriven", result.sent());
       fields.put("cameBack", result.returned());
       fields.put("stopped", result.stopped());
-      List<String> unattended = result.sent() == 0 ? List.of() : unattended(client, result);
-      fields.put("groupsWithoutMembers", unattended);
-      fields.put("open", new Letters(client, topic, connect.requestTimeout()).open());
+      List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client, result);
+      fields.put("groupsWithoutMembers", emptyGroups);
+      fields.put("open", new DeadLetters(client, topic, connect.requestTimeout()).open());
       root.output().fields(fields);
-      if (!unattended.isEmpty()) {
+      if (!emptyGroups.isEmpty()) {
         root.output()
             .say(
                 "the letters wait in "
                     + String.join(", ", result.targets())
                     + ": nobody is in group "
-                    + String.join(", ", unattended)
+                    + String.join(", ", emptyGroups)
                     + " now; they are handled when its consumers run");
       }
       return result.stopped() ? ExitCodes.FAILED : ExitCodes.OK;
@@ -102,27 +102,27 @@ final class DlqRedriveCommand implements Callable<Integer> {
   }
 
   /** Groups whose letters were sent back, and that have no member to handle them. */
-  private List<String> unattended(MillraceClient client, Redrive.Result result)
+  private List<String> emptyGroups(MillraceClient client, Redrive.Result result)
       throws InterruptedException {
     GroupAdmin.Listing listing =
         Calls.await(client.admin().groups().list(), connect.requestTimeout());
-    Set<String> attended =
+    Set<String> activeGroups =
         listing.groups().stream()
             .filter(group -> group.members() > 0)
             .map(GroupAdmin.Group::name)
             .collect(Collectors.toSet());
     // What a silent broker knows may be members.
     return listing.unanswered().isEmpty()
-        ? result.groups().stream().filter(group -> !attended.contains(group)).toList()
+        ? result.groups().stream().filter(group -> !activeGroups.contains(group)).toList()
         : List.of();
   }
 
-  private void dryRun(Letters letters, Redrive.Plan plan, Redrive redrive)
+  private void dryRun(DeadLetters letters, Redrive.Plan plan, Redrive redrive)
       throws InterruptedException {
     Map<String, Object> targets = new TreeMap<>();
     long[] count = {0};
     letters.forEachOpen(
-        plan.choice(),
+        plan.selection(),
         letter -> {
           count[0]++;
           targets.merge(redrive.target(letter), 1L, (a, b) -> (Long) a + (Long) b);

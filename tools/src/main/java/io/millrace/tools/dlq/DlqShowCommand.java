@@ -2,9 +2,9 @@ package io.millrace.tools.dlq;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.FailureHeaders;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
@@ -22,14 +22,14 @@ import picocli.CommandLine.Option;
 /** {@code millrace dlq show}. */
 @Command(name = "show", description = "Show the open letters of a dead-letter topic.")
 final class DlqShowCommand implements Callable<Integer> {
-  private static final int MOST_VALUE_CHARS = 80;
-  private static final int MOST_SHOWN = 20;
+  private static final int MAX_VALUE_CHARS = 80;
+  private static final int DEFAULT_LIMIT = 20;
 
   private final MillraceCommand root;
 
   @Mixin private ConnectOptions connect;
 
-  @Mixin private LetterOptions which;
+  @Mixin private DeadLetterOptions options;
 
   @Option(names = "--stack", description = "With the stack of the last failure")
   private boolean stack;
@@ -40,9 +40,9 @@ final class DlqShowCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    LetterOptions.Choice choice = which.choice(MOST_SHOWN);
+    DeadLetterOptions.Selection selection = options.selection(DEFAULT_LIMIT);
     try (MillraceClient client = connect.connect(root)) {
-      Letters letters = new Letters(client, which.topic(), connect.requestTimeout());
+      DeadLetters letters = new DeadLetters(client, options.topic(), connect.requestTimeout());
       var columns =
           new ArrayList<>(
               List.of(
@@ -56,17 +56,17 @@ final class DlqShowCommand implements Callable<Integer> {
                   "lastFailure",
                   "reason"));
       // Many lines are no cell of a table; they stand below it.
-      boolean under = stack && root.output().form() == Output.Form.table;
+      boolean stacksBelowTable = stack && root.output().form() == Output.Form.table;
       var stacks = new LinkedHashMap<String, String>();
-      if (stack && !under) {
+      if (stack && !stacksBelowTable) {
         columns.add("stack");
       }
       var rows = new Rows(columns);
       letters.forEachOpen(
-          choice,
+          selection,
           letter -> {
             add(rows, letter);
-            if (under && stack(letter) != null) {
+            if (stacksBelowTable && stack(letter) != null) {
               stacks.put(letter.partition() + ":" + letter.offset(), stack(letter));
             }
             return true;
@@ -78,7 +78,7 @@ final class DlqShowCommand implements Callable<Integer> {
     return ExitCodes.OK;
   }
 
-  private void add(Rows rows, ReceivedRecord letter) {
+  private void add(Rows rows, ConsumerRecord letter) {
     FailureHeaders h = FailureHeaders.of(letter);
     var line = new ArrayList<Object>();
     line.add(letter.partition() + ":" + letter.offset());
@@ -97,7 +97,7 @@ final class DlqShowCommand implements Callable<Integer> {
     rows.add(line.toArray());
   }
 
-  private static String stack(ReceivedRecord letter) {
+  private static String stack(ConsumerRecord letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     return headers == null || headers.stack() == null ? null : headers.stack().strip();
   }
@@ -111,6 +111,6 @@ final class DlqShowCommand implements Callable<Integer> {
       return null;
     }
     String text = new String(bytes, UTF_8);
-    return text.length() <= MOST_VALUE_CHARS ? text : text.substring(0, MOST_VALUE_CHARS) + "...";
+    return text.length() <= MAX_VALUE_CHARS ? text : text.substring(0, MAX_VALUE_CHARS) + "...";
   }
 }

@@ -2,8 +2,6 @@ package io.millrace.tools.dlq;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailureHeaders;
 import io.millrace.client.MessageIds;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
@@ -12,9 +10,11 @@ import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.StandardHeaders;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.Calls;
 import io.millrace.tools.Progress;
@@ -47,17 +47,20 @@ final class Redrive {
 
   private static final int MARK_EVERY = 100;
   private static final long MARK_NANOS = 1_000_000_000L;
-  private static final long LAST_LOOK_MILLIS = 2_000;
+  private static final long FINAL_CHECK_MILLIS = 2_000;
 
   /**
    * Which and how.
    *
    * @param ratePerSecond 0 = as fast as receipts come
-   * @param stopShare of letters that came back, 0 to 1
-   * @param leastReturned so many must have come back before it stops
+   * @param stopRatio of letters that came back, 0 to 1
+   * @param minReturned so many must have come back before it stops
    */
   record Plan(
-      LetterOptions.Choice choice, double ratePerSecond, double stopShare, long leastReturned) {}
+      DeadLetterOptions.Selection selection,
+      double ratePerSecond,
+      double stopRatio,
+      long minReturned) {}
 
   /**
    * @param stopped too many came back
@@ -68,7 +71,7 @@ final class Redrive {
       long sent, long returned, boolean stopped, Set<String> targets, Set<String> groups) {}
 
   private final MillraceClient client;
-  private final Letters letters;
+  private final DeadLetters letters;
   private final Plan plan;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
@@ -80,7 +83,7 @@ final class Redrive {
   private long returned;
   private boolean stopped;
 
-  Redrive(MillraceClient client, Letters letters, Plan plan, Duration timeout)
+  Redrive(MillraceClient client, DeadLetters letters, Plan plan, Duration timeout)
       throws InterruptedException {
     this.client = client;
     this.letters = letters;
@@ -94,16 +97,16 @@ final class Redrive {
         Reader reader = client.reader(new ReaderConfig())) {
       watch = reader;
       watchFromNow();
-      Pacer pacer = new Pacer(plan.ratePerSecond());
-      Letters.Marker marker = letters.marker();
+      Pacer throttler = new Pacer(plan.ratePerSecond());
+      DeadLetters.Marker marker = letters.marker();
       long[] markedNanos = {System.nanoTime()};
       long[] unmarked = {0};
       try {
         letters.forEachOpen(
-            plan.choice(),
+            plan.selection(),
             letter -> {
-              marker.requireRoomFor(letter);
-              pacer.await();
+              marker.checkCanMark(letter);
+              throttler.await();
               ProducerRecord copy = copy(letter);
               Calls.await(producer.send(copy), timeout);
               targets.add(copy.topic());
@@ -129,7 +132,7 @@ final class Redrive {
         marker.store();
       }
       if (!stopped) {
-        countReturned(LAST_LOOK_MILLIS);
+        countReturned(FINAL_CHECK_MILLIS);
         tooManyReturned();
       }
       progress.clear();
@@ -138,7 +141,7 @@ final class Redrive {
   }
 
   /** Where a letter goes. */
-  String target(ReceivedRecord letter) {
+  String target(ConsumerRecord letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     String origin = origin(letter, headers);
     String group = headers == null ? null : headers.group();
@@ -146,24 +149,24 @@ final class Redrive {
     return retry != null && topics.contains(retry) ? retry : origin;
   }
 
-  private String origin(ReceivedRecord letter, FailureHeaders headers) {
+  private String origin(ConsumerRecord letter, FailureHeaders headers) {
     if (headers != null) {
       return headers.originTopic();
     }
     String name = letters.topic();
-    String withoutSuffix = name.substring(0, name.length() - Letters.SUFFIX.length());
+    String withoutSuffix = name.substring(0, name.length() - DeadLetters.SUFFIX.length());
     int group = withoutSuffix.lastIndexOf('.');
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }
 
-  private ProducerRecord copy(ReceivedRecord letter) {
+  private ProducerRecord copy(ConsumerRecord letter) {
     FailureHeaders before = FailureHeaders.of(letter);
     String target = target(letter);
     boolean toRetryTopic = before != null && !target.equals(before.originTopic());
     List<RecordHeader> headers =
         new ArrayList<>(
             toRetryTopic
-                ? again(before).addTo(letter.headers())
+                ? forFirstRetryTopic(before).addTo(letter.headers())
                 : FailureHeaders.without(letter.headers()));
     headers.removeIf(h -> h.key().equals(RUN));
     headers.add(new RecordHeader(RUN, run.getBytes(UTF_8)));
@@ -173,7 +176,7 @@ final class Redrive {
   }
 
   /** Due at once; its history stays. */
-  private static FailureHeaders again(FailureHeaders h) {
+  private static FailureHeaders forFirstRetryTopic(FailureHeaders h) {
     return new FailureHeaders(
         h.originTopic(),
         h.originPartition(),
@@ -192,7 +195,8 @@ final class Redrive {
 
   /** The dead letters themselves, and the retry topics behind the one that is sent to. */
   private void watchFromNow() throws InterruptedException {
-    String base = letters.topic().substring(0, letters.topic().length() - Letters.SUFFIX.length());
+    String base =
+        letters.topic().substring(0, letters.topic().length() - DeadLetters.SUFFIX.length());
     List<TopicPartition> watched = new ArrayList<>(letters.partitions());
     for (String topic : topics) {
       boolean later = topic.startsWith(base + ".retry-") && !topic.endsWith(".retry-1");
@@ -211,7 +215,7 @@ final class Redrive {
   private void countReturned(long waitMillis) {
     long deadline = System.nanoTime() + waitMillis * 1_000_000;
     do {
-      for (ReceivedRecord record : watch.poll(Math.min(waitMillis, 200))) {
+      for (ConsumerRecord record : watch.poll(Math.min(waitMillis, 200))) {
         if (run.equals(StandardHeaders.text(record.headers(), RUN))) {
           returned++;
         }
@@ -220,7 +224,7 @@ final class Redrive {
   }
 
   private boolean tooManyReturned() {
-    stopped = returned >= plan.leastReturned() && returned >= Math.ceil(plan.stopShare() * sent);
+    stopped = returned >= plan.minReturned() && returned >= Math.ceil(plan.stopRatio() * sent);
     return stopped;
   }
 }

@@ -13,7 +13,7 @@ import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.Output.Rows;
 import io.millrace.tools.Words;
-import io.millrace.tools.dlq.Letters;
+import io.millrace.tools.dlq.DeadLetters;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -56,16 +56,16 @@ public final class GroupCommand implements Runnable {
     };
   }
 
-  static void complain(List<String> unanswered) {
+  static void failIfIncomplete(List<String> unanswered) {
     if (!unanswered.isEmpty()) {
       throw new CommandFailure("incomplete: " + String.join("; ", unanswered));
     }
   }
 
   /** Brokers and partitions that did not answer. */
-  static void complain(GroupAdmin.Description told) {
-    List<String> missing = new ArrayList<>(told.unanswered());
-    told.partitions().stream()
+  static void failIfIncomplete(GroupAdmin.Description description) {
+    List<String> missing = new ArrayList<>(description.unanswered());
+    description.partitions().stream()
         .filter(OffsetFetchResult::hasError)
         .forEach(
             each ->
@@ -75,7 +75,7 @@ public final class GroupCommand implements Runnable {
                         + each.getPartition()
                         + ": "
                         + each.getError().getText()));
-    complain(missing);
+    failIfIncomplete(missing);
   }
 
   @Command(name = "list", description = "List the groups, with their members and lag.")
@@ -105,7 +105,7 @@ public final class GroupCommand implements Runnable {
                   "lagMillis",
                   "retentionLeftMillis"));
       for (GroupAdmin.Group group : listing.groups()) {
-        if (group.name().equals(Letters.MARKS)) {
+        if (group.name().equals(DeadLetters.PROGRESS_GROUP)) {
           continue; // Nobody's consumers; what it says is shown by dlq list.
         }
         rows.add(
@@ -118,7 +118,7 @@ public final class GroupCommand implements Runnable {
             group.retentionLeftMillis() < 0 ? null : group.retentionLeftMillis());
       }
       root.output().rows(rows);
-      complain(listing.unanswered());
+      failIfIncomplete(listing.unanswered());
       return ExitCodes.OK;
     }
   }
@@ -140,25 +140,28 @@ public final class GroupCommand implements Runnable {
 
     @Override
     public Integer call() throws InterruptedException {
-      GroupAdmin.Description told;
+      GroupAdmin.Description description;
       try (MillraceClient client = connect.connect(root)) {
-        told = Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
+        description =
+            Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
       }
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("group", group);
       fields.put(
           "state",
           phase(
-              told.membership() == null ? GroupPhase.PHASE_UNKNOWN : told.membership().getPhase()));
-      if (told.membership() != null) {
-        fields.put("epoch", told.membership().getEpoch());
-        fields.put("assignor", told.membership().getAssignor());
-        fields.put("members", members(told.membership().getMembersList()));
-        fields.put("notes", notes(told.membership().getMembersList()));
+              description.membership() == null
+                  ? GroupPhase.PHASE_UNKNOWN
+                  : description.membership().getPhase()));
+      if (description.membership() != null) {
+        fields.put("epoch", description.membership().getEpoch());
+        fields.put("assignor", description.membership().getAssignor());
+        fields.put("members", members(description.membership().getMembersList()));
+        fields.put("notes", notes(description.membership().getMembersList()));
       }
-      fields.put("partitions", partitions(told.partitions()));
+      fields.put("partitions", partitions(description.partitions()));
       root.output().fields(fields);
-      complain(told);
+      failIfIncomplete(description);
       return ExitCodes.OK;
     }
 
@@ -269,8 +272,10 @@ public final class GroupCommand implements Runnable {
       try (MillraceClient client = connect.connect(root)) {
         GroupAdmin groups = client.admin().groups();
         // A name that nobody knows is a slip of the pen.
-        GroupAdmin.Description told = Calls.await(groups.describe(group), connect.requestTimeout());
-        int members = told.membership() == null ? 0 : told.membership().getMembersCount();
+        GroupAdmin.Description description =
+            Calls.await(groups.describe(group), connect.requestTimeout());
+        int members =
+            description.membership() == null ? 0 : description.membership().getMembersCount();
         int partitions = Calls.await(groups.delete(group, force), connect.requestTimeout());
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("deleted", group);

@@ -100,12 +100,15 @@ final class ResetCommand implements Callable<Integer> {
     OffsetSpec spec = spec();
     try (MillraceClient client = connect.connect(root)) {
       Duration timeout = connect.requestTimeout();
-      Map<TopicPartition, Long> wanted = wanted(client.admin(), spec, timeout);
+      Map<TopicPartition, Long> targetOffsets = targetOffsets(client.admin(), spec, timeout);
       GroupAdmin groups = client.admin().groups();
       GroupAdmin.Listing before = Calls.await(groups.list(), timeout);
-      Map<TopicPartition, Long> done = Calls.await(groups.reset(group, wanted, force), timeout);
+      Map<TopicPartition, Long> done =
+          Calls.await(groups.reset(group, targetOffsets, force), timeout);
       var rows = new Rows(List.of("group", "topic", "partition", "committed"));
-      wanted.keySet().forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
+      targetOffsets
+          .keySet()
+          .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
       root.output().rows(rows);
       if (before.unanswered().isEmpty()
           && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
@@ -130,17 +133,17 @@ final class ResetCommand implements Callable<Integer> {
     }
   }
 
-  private Map<TopicPartition, Long> wanted(Admin admin, OffsetSpec spec, Duration timeout)
+  private Map<TopicPartition, Long> targetOffsets(Admin admin, OffsetSpec spec, Duration timeout)
       throws InterruptedException {
     TopicDescription described = Topics.existing(admin, topic, timeout);
     if (partition != null) {
       Topics.requirePartition(topic, partition, described.partitions().size());
     }
-    Map<TopicPartition, Long> wanted =
+    Map<TopicPartition, Long> targetOffsets =
         new TreeMap<>(Comparator.comparingInt(TopicPartition::partition));
     if (target.offset != null) {
-      wanted.put(new TopicPartition(topic, partition), target.offset);
-      return wanted;
+      targetOffsets.put(new TopicPartition(topic, partition), target.offset);
+      return targetOffsets;
     }
     List<TopicPartition> partitions =
         described.partitions().stream()
@@ -148,7 +151,7 @@ final class ResetCommand implements Callable<Integer> {
             .filter(each -> partition == null || each.partition() == partition)
             .toList();
     Calls.await(admin.listOffsets(partitions, spec), timeout)
-        .forEach((each, found) -> wanted.put(each, found.offset()));
-    return wanted;
+        .forEach((each, found) -> targetOffsets.put(each, found.offset()));
+    return targetOffsets;
   }
 }

@@ -1,12 +1,12 @@
 package io.millrace.tools.group;
 
-import io.millrace.client.ConsumerConfig;
 import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
@@ -16,7 +16,7 @@ import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.Output.Rows;
 import io.millrace.tools.Words;
-import io.millrace.tools.dlq.Letters;
+import io.millrace.tools.dlq.DeadLetters;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -50,25 +50,25 @@ final class WhyCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     try (MillraceClient client = connect.connect(root)) {
-      GroupAdmin.Description told =
+      GroupAdmin.Description description =
           Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
       var rows = new Rows(List.of("topic", "partition", "lagRecords", "reason"));
-      for (OffsetFetchResult each : told.partitions()) {
+      for (OffsetFetchResult each : description.partitions()) {
         rows.add(
             each.getTopic(),
             each.getPartition(),
             each.hasError() ? null : each.getLagRecords(),
-            String.join("; ", reasons(client, told, each)));
+            String.join("; ", reasons(client, description, each)));
       }
       root.output().rows(rows);
-      sayDeadLetters(client, told.partitions());
-      GroupCommand.complain(told);
+      printDeadLetters(client, description.partitions());
+      GroupCommand.failIfIncomplete(description);
     }
     return ExitCodes.OK;
   }
 
   /** What was given up counts as processed, so lag does not show it. */
-  private void sayDeadLetters(MillraceClient client, List<OffsetFetchResult> partitions)
+  private void printDeadLetters(MillraceClient client, List<OffsetFetchResult> partitions)
       throws InterruptedException {
     List<String> existing = Calls.await(client.admin().listTopics(), connect.requestTimeout());
     Set<String> topics =
@@ -77,7 +77,7 @@ final class WhyCommand implements Callable<Integer> {
             .filter(existing::contains)
             .collect(Collectors.toCollection(TreeSet::new));
     for (String topic : topics) {
-      long open = new Letters(client, topic, connect.requestTimeout()).open();
+      long open = new DeadLetters(client, topic, connect.requestTimeout()).open();
       if (open > 0) {
         root.output()
             .say(Words.count(open, "dead letter") + " in " + topic + ": dlq show " + topic);
@@ -86,7 +86,7 @@ final class WhyCommand implements Callable<Integer> {
   }
 
   private List<String> reasons(
-      MillraceClient client, GroupAdmin.Description told, OffsetFetchResult each) {
+      MillraceClient client, GroupAdmin.Description description, OffsetFetchResult each) {
     List<String> reasons = new ArrayList<>();
     if (each.hasError()) {
       reasons.add(each.getError().getText());
@@ -101,8 +101,8 @@ final class WhyCommand implements Callable<Integer> {
       return reasons;
     }
     List<GroupMemberInfo> members =
-        told.membership() == null ? List.of() : told.membership().getMembersList();
-    addHolder(each, members, reasons);
+        description.membership() == null ? List.of() : description.membership().getMembersList();
+    addOwner(each, members, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
       long above = each.getProcessedList().stream().mapToLong(r -> r.getEnd() - r.getFirst()).sum();
@@ -119,7 +119,7 @@ final class WhyCommand implements Callable<Integer> {
     return reasons;
   }
 
-  private static void addHolder(
+  private static void addOwner(
       OffsetFetchResult each, List<GroupMemberInfo> members, List<String> reasons) {
     if (members.isEmpty()) {
       reasons.add("the group has no members");
@@ -154,17 +154,17 @@ final class WhyCommand implements Callable<Integer> {
       for (MemberNote note : member.getNotesList()) {
         if (note.getTopicId().isEmpty()) {
           if (member.getMember().equals(each.getHolder())) {
-            reasons.add(lasting(note));
+            reasons.add(withDuration(note));
           }
         } else if (note.getTopicId().equals(each.getTopicId())
             && note.getPartition() == each.getPartition()) {
-          reasons.add(place(note) + lasting(note));
+          reasons.add(location(note) + withDuration(note));
         }
       }
     }
   }
 
-  private static String place(MemberNote note) {
+  private static String location(MemberNote note) {
     if (note.getOffset() < 0) {
       return "";
     }
@@ -172,7 +172,7 @@ final class WhyCommand implements Callable<Integer> {
     return "offset " + note.getOffset() + key + ": ";
   }
 
-  private static String lasting(MemberNote note) {
+  private static String withDuration(MemberNote note) {
     return note.getText() + ", for " + Words.millis(note.getSinceMillis());
   }
 
@@ -182,7 +182,7 @@ final class WhyCommand implements Callable<Integer> {
     try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(1))) {
       reader.assign(List.of(partition));
       reader.seek(partition, Math.max(each.getOffset(), each.getLogStart()));
-      List<ReceivedRecord> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord> records = reader.poll(READ_MILLIS);
       byte[] key = records.isEmpty() ? null : records.get(0).key();
       return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";
     }

@@ -1,7 +1,7 @@
 package io.millrace.tools.load;
 
 import io.millrace.client.ProducerRecord;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
@@ -46,7 +46,7 @@ public final class LoadRecords {
   }
 
   /** Tells the verifier what this record is. */
-  public void judge(ReceivedRecord record, LoadVerifier verifier) {
+  public void judge(ConsumerRecord record, LoadVerifier verifier) {
     String key = record.key() == null ? "" : new String(record.key(), StandardCharsets.US_ASCII);
     if (!key.startsWith(prefix)) {
       verifier.passed(record.partition(), record.offset());

@@ -3,7 +3,7 @@ package io.millrace.tools.load;
 import io.millrace.client.Producer;
 import io.millrace.client.Reader;
 import io.millrace.client.Receipt;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.protocol.error.Outcome;
@@ -114,7 +114,7 @@ final class LoadRun {
   void read(Reader reader, Map<Integer, Long> starts) {
     var next = new HashMap<>(starts);
     while (!stopReading && !finished(next)) {
-      List<ReceivedRecord> polled;
+      List<ConsumerRecord> polled;
       try {
         polled = reader.poll(POLL_MILLIS);
         readerTrouble = "";
@@ -130,7 +130,7 @@ final class LoadRun {
         }
         continue;
       }
-      for (ReceivedRecord record : polled) {
+      for (ConsumerRecord record : polled) {
         records.judge(record, verifier);
         next.merge(record.partition(), record.offset() + 1, Math::max);
       }

@@ -1,8 +1,8 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.Reader;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.SignalFailure;
@@ -101,7 +101,7 @@ public final class ConsumeRun {
                 + ", before the end of "
                 + Words.count(unfinished.size(), "partition"));
       }
-      List<ReceivedRecord> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
       if (!polled.isEmpty()) {
         lastRecordNanos = System.nanoTime();
       }
@@ -191,8 +191,8 @@ public final class ConsumeRun {
   }
 
   /** True when the limit of records is reached. */
-  private boolean write(List<ReceivedRecord> polled) throws IOException {
-    for (ReceivedRecord record : polled) {
+  private boolean write(List<ConsumerRecord> polled) throws IOException {
+    for (ConsumerRecord record : polled) {
       if (limits.ends() != null) {
         Long end = limits.ends().get(new TopicPartition(record.topic(), record.partition()));
         if (end != null && record.offset() >= end) {

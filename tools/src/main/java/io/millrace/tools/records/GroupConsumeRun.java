@@ -1,11 +1,11 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.AckMode;
-import io.millrace.client.Consumer;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.ConsumerStats;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.error.PostponedException;
 import io.millrace.client.error.RetryableFailureException;
 import io.millrace.tools.Progress;
@@ -128,7 +128,7 @@ final class GroupConsumeRun {
     add(text, stats.deadLetters(), "dead letters");
     add(text, stats.recordsLost(), "lost by retention");
     add(text, stats.staleResults(), "handled though the partition had gone");
-    return text.append(", ").append(stats.inHand()).append(" in hand").toString();
+    return text.append(", ").append(stats.unacknowledged()).append(" in hand").toString();
   }
 
   private static void add(StringBuilder text, long count, String what) {
@@ -137,7 +137,7 @@ final class GroupConsumeRun {
     }
   }
 
-  private void handle(ReceivedRecord record) throws IOException {
+  private void handle(ConsumerRecord record) throws IOException {
     handling.incrementAndGet();
     try {
       work(record);
@@ -146,7 +146,7 @@ final class GroupConsumeRun {
     }
   }
 
-  private void work(ReceivedRecord record) throws IOException {
+  private void work(ConsumerRecord record) throws IOException {
     if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
       throw new PostponedException("--max is reached");
     }

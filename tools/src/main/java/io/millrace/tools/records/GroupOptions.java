@@ -1,11 +1,11 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.AckMode;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailurePolicy;
-import io.millrace.client.FailurePolicy.Last;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Prefetch;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.tools.Quantities;
 import io.millrace.tools.UsageFailure;
 import java.time.Duration;
@@ -155,7 +155,7 @@ final class GroupOptions {
         .withWorkers(workers == null ? 1 : workers)
         .withPrefetch(prefetch == null ? Prefetch.DEFAULT_RECORDS : prefetch)
         .withFailurePolicy(
-            noRetryTopics ? FailurePolicy.then(Last.DEAD_LETTER) : new FailurePolicy())
+            noRetryTopics ? FailurePolicy.then(Action.DEAD_LETTER) : new FailurePolicy())
         .withStart(start(start));
   }
 

@@ -3,20 +3,20 @@ package io.millrace.tools.where;
 import io.millrace.client.Admin;
 import io.millrace.client.Admin.OffsetAndTime;
 import io.millrace.client.CommittedOffset;
-import io.millrace.client.ConsumerConfig;
-import io.millrace.client.FailureHeaders;
-import io.millrace.client.FailurePolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.producer.Murmur2;
 import io.millrace.tools.Calls;
 import io.millrace.tools.Words;
-import io.millrace.tools.dlq.Letters;
+import io.millrace.tools.dlq.DeadLetters;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -98,7 +98,7 @@ final class CopySearch {
   private final Map<TopicPartition, CopyTopic> topics = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> positions = new HashMap<>();
   private final Map<TopicPartition, Long> ends = new HashMap<>();
-  private final List<ReceivedRecord> hits = new ArrayList<>();
+  private final List<ConsumerRecord> hits = new ArrayList<>();
   private long read;
   private long leftNanos;
   private boolean removed;
@@ -204,7 +204,7 @@ final class CopySearch {
           ended = "the search ends after " + Words.millis(bounds.time().toMillis());
           return;
         }
-        for (ReceivedRecord record : reader.poll(POLL_MILLIS)) {
+        for (ConsumerRecord record : reader.poll(POLL_MILLIS)) {
           look(record);
         }
         for (TopicPartition tp : left) {
@@ -221,7 +221,7 @@ final class CopySearch {
     }
   }
 
-  private void look(ReceivedRecord record) {
+  private void look(ConsumerRecord record) {
     TopicPartition tp = new TopicPartition(record.topic(), record.partition());
     if (record.offset() >= ends.get(tp)) {
       return;
@@ -259,7 +259,7 @@ final class CopySearch {
     for (Map.Entry<String, List<TopicPartition>> each : asked.entrySet()) {
       marks.putAll(Calls.await(admin.committedOffsets(each.getKey(), each.getValue()), timeout));
     }
-    for (ReceivedRecord hit : hits) {
+    for (ConsumerRecord hit : hits) {
       TopicPartition tp = new TopicPartition(hit.topic(), hit.partition());
       CopyTopic topic = topics.get(tp);
       CommittedOffset mark = marks.get(tp);
@@ -276,6 +276,6 @@ final class CopySearch {
   }
 
   private static String whoseMarks(CopyTopic topic) {
-    return topic.stage() == 0 ? Letters.MARKS : topic.group();
+    return topic.stage() == 0 ? DeadLetters.PROGRESS_GROUP : topic.group();
   }
 }

@@ -1,6 +1,6 @@
 package io.millrace.tools.where;
 
-import io.millrace.client.FailureHeaders;
+import io.millrace.client.consumer.FailureHeaders;
 
 /**
  * A copy of a record that its group's handler failed on.

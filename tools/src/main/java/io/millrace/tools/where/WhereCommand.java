@@ -3,16 +3,16 @@ package io.millrace.tools.where;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.Admin;
-import io.millrace.client.FailureHeaders;
 import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.protocol.message.AssignedPartition;
@@ -118,7 +118,7 @@ public final class WhereCommand implements Callable<Integer> {
           place + " is not written yet: the committed end of " + tp + " is " + end);
     }
     // Read first: what groups have done by then can only be more.
-    ReceivedRecord read = place.offset() < start ? null : read(client, place);
+    ConsumerRecord read = place.offset() < start ? null : read(client, place);
     List<OffsetFetchResult> groups =
         Calls.await(admin.groups().at(tp), timeout).stream()
             .filter(each -> onlyGroup == null || each.getGroup().equals(onlyGroup))
@@ -150,13 +150,13 @@ public final class WhereCommand implements Callable<Integer> {
   }
 
   /** Null when retention takes it at this moment. */
-  private static ReceivedRecord read(MillraceClient client, RecordPlace place) {
+  private static ConsumerRecord read(MillraceClient client, RecordPlace place) {
     TopicPartition tp = place.topicPartition();
     ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(OnLost.SKIP);
     try (Reader reader = client.reader(one)) {
       reader.assign(List.of(tp));
       reader.seek(tp, place.offset());
-      List<ReceivedRecord> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord> records = reader.poll(READ_MILLIS);
       if (records.isEmpty()) {
         throw new CommandFailure(place + " cannot be read: " + reader.health());
       }
@@ -165,7 +165,7 @@ public final class WhereCommand implements Callable<Integer> {
   }
 
   private CopySearch.Found search(
-      MillraceClient client, RecordPlace place, ReceivedRecord read, List<OffsetFetchResult> groups)
+      MillraceClient client, RecordPlace place, ConsumerRecord read, List<OffsetFetchResult> groups)
       throws InterruptedException {
     List<String> done =
         groups.stream()
@@ -253,7 +253,7 @@ public final class WhereCommand implements Callable<Integer> {
 
   private void print(
       RecordPlace place,
-      ReceivedRecord read,
+      ConsumerRecord read,
       FailureHeaders own,
       long start,
       long end,

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.Reader;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.SignalFailure;
@@ -36,17 +36,17 @@ class ConsumeRunTest {
 
   /** Hands out prepared polls, then nothing. */
   private static final class FakeReader implements Reader {
-    final Deque<List<ReceivedRecord>> polls = new ArrayDeque<>();
+    final Deque<List<ConsumerRecord>> polls = new ArrayDeque<>();
     final Map<TopicPartition, Long> positions = new HashMap<>(Map.of(P0, 0L, P1, 0L));
 
-    void prepare(ReceivedRecord... records) {
+    void prepare(ConsumerRecord... records) {
       polls.add(List.of(records));
     }
 
     @Override
-    public List<ReceivedRecord> poll(long timeoutMillis) {
-      List<ReceivedRecord> records = polls.isEmpty() ? List.of() : polls.remove();
-      for (ReceivedRecord record : records) {
+    public List<ConsumerRecord> poll(long timeoutMillis) {
+      List<ConsumerRecord> records = polls.isEmpty() ? List.of() : polls.remove();
+      for (ConsumerRecord record : records) {
         positions.put(new TopicPartition(record.topic(), record.partition()), record.offset() + 1);
       }
       return records;
@@ -117,8 +117,8 @@ class ConsumeRunTest {
   private final FakeReader reader = new FakeReader();
   private final ByteArrayOutputStream out = new ByteArrayOutputStream();
 
-  private static ReceivedRecord record(int partition, long offset) {
-    return new ReceivedRecord(
+  private static ConsumerRecord record(int partition, long offset) {
+    return new ConsumerRecord(
         TOPIC, partition, offset, 0, null, (partition + ":" + offset).getBytes(), List.of());
   }
 

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.gson.JsonParser;
-import io.millrace.client.ReceivedRecord;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.UsageFailure;
 import java.io.ByteArrayOutputStream;
@@ -20,17 +20,17 @@ class RecordFormatTest {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
-  private static ReceivedRecord record(byte[] key, byte[] value, RecordHeader... headers) {
-    return new ReceivedRecord("orders", 3, 42, 1_700_000_000_000L, key, value, List.of(headers));
+  private static ConsumerRecord record(byte[] key, byte[] value, RecordHeader... headers) {
+    return new ConsumerRecord("orders", 3, 42, 1_700_000_000_000L, key, value, List.of(headers));
   }
 
-  private static byte[] written(String format, ReceivedRecord record) throws IOException {
+  private static byte[] written(String format, ConsumerRecord record) throws IOException {
     var out = new ByteArrayOutputStream();
     RecordFormat.parse(format, "\t").write(record, out);
     return out.toByteArray();
   }
 
-  private static String text(String format, ReceivedRecord record) throws IOException {
+  private static String text(String format, ConsumerRecord record) throws IOException {
     return new String(written(format, record), StandardCharsets.UTF_8);
   }
 

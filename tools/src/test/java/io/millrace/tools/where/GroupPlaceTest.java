@@ -4,8 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.FailureHeaders;
-import io.millrace.client.FailureKind;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;

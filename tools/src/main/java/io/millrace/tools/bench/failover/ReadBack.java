@@ -4,8 +4,8 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
-import io.millrace.client.ReceivedRecord;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.error.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
@@ -65,7 +65,7 @@ final class ReadBack {
                   + "; "
                   + reader.health().lines().findFirst().orElse("no further facts"));
         }
-        List<ReceivedRecord> polled = List.of();
+        List<ConsumerRecord> polled = List.of();
         try {
           polled = reader.poll(POLL_MILLIS);
         } catch (MillraceException e) {
@@ -75,7 +75,7 @@ final class ReadBack {
             return next - from;
           }
         }
-        for (ReceivedRecord record : polled) {
+        for (ConsumerRecord record : polled) {
           records.judge(record, verifier);
           next = Math.max(next, record.offset() + 1);
         }

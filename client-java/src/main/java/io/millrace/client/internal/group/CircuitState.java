@@ -1,0 +1,149 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.internal.Ticks;
+import java.util.BitSet;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The circuit breaker of one handler.
+ *
+ * <pre>
+ *   CLOSED --share of failures reached--&gt; OPEN --time--&gt; TRYING --share not reached--&gt; CLOSED
+ *                                          ^               |
+ *                                          +-share reached-+
+ * </pre>
+ *
+ * <p>Calls carry the phase in which they began: one that ends in a later phase says nothing about
+ * it.
+ *
+ * <p>Threads: guarded by its owner; time comes from the caller.
+ */
+final class CircuitState {
+
+  enum State {
+    CLOSED,
+    OPEN,
+    HALF_OPEN
+  }
+
+  private final CircuitBreaker config;
+  private final BitSet failed;
+  private State state = State.CLOSED;
+  private int phase;
+  private int samples;
+  private int next;
+  private long openUntilNanos;
+  private long failingSinceNanos;
+  private int trialsStarted;
+  private int trialsSucceeded;
+  private int trialsFailed;
+  private long openCount;
+
+  CircuitState(CircuitBreaker config) {
+    this.config = config;
+    this.failed = new BitSet(config.calls());
+  }
+
+  /** The number of the phase, to be given back with the result; -1 = no call now. */
+  int begin(long nowNanos) {
+    if (state == State.OPEN && nowNanos >= openUntilNanos) {
+      enter(State.HALF_OPEN);
+      trialsStarted = 0;
+      trialsSucceeded = 0;
+      trialsFailed = 0;
+    }
+    if (state == State.OPEN || state == State.HALF_OPEN && trialsStarted >= config.trials()) {
+      return -1;
+    }
+    trialsStarted++;
+    return phase;
+  }
+
+  /** The call was not made, or its end says nothing about what the handler depends on. */
+  void ignored(int startPhase) {
+    if (state == State.HALF_OPEN && startPhase == phase) {
+      trialsStarted--;
+    }
+  }
+
+  void succeeded(int startPhase) {
+    if (startPhase != phase) {
+      return;
+    }
+    if (state == State.CLOSED) {
+      recordOutcome(false);
+    } else if (state == State.HALF_OPEN) {
+      trialsSucceeded++;
+      closeIfTrialsDone();
+    }
+  }
+
+  private void closeIfTrialsDone() {
+    if (trialsSucceeded + trialsFailed >= config.trials()) {
+      enter(State.CLOSED);
+      failed.clear();
+      samples = 0;
+      next = 0;
+    }
+  }
+
+  void failed(int startPhase, long nowNanos) {
+    if (startPhase != phase) {
+      return;
+    }
+    if (state == State.CLOSED) {
+      recordOutcome(true);
+      boolean enough = samples >= config.calls();
+      if (enough && failed.cardinality() >= config.failureShare() * config.calls()) {
+        open(nowNanos);
+      }
+    } else if (state == State.HALF_OPEN) {
+      trialsFailed++;
+      if (trialsFailed >= config.failureShare() * config.trials()) {
+        open(nowNanos);
+      } else {
+        closeIfTrialsDone();
+      }
+    }
+  }
+
+  private void recordOutcome(boolean failure) {
+    failed.set(next, failure);
+    next = (next + 1) % config.calls();
+    samples = Math.min(config.calls(), samples + 1);
+  }
+
+  private void open(long nowNanos) {
+    if (state == State.CLOSED) {
+      failingSinceNanos = nowNanos;
+    }
+    enter(State.OPEN);
+    openCount++;
+    openUntilNanos = nowNanos + TimeUnit.MILLISECONDS.toNanos(config.openMillis());
+  }
+
+  private void enter(State newState) {
+    state = newState;
+    phase++;
+  }
+
+  State state() {
+    return state;
+  }
+
+  /** When a call may be made again; {@link Ticks#NEVER}: not by time alone. */
+  long retryNanos() {
+    return state == State.OPEN ? openUntilNanos : Ticks.NEVER;
+  }
+
+  /** When it left {@link State#CLOSED}; says nothing while it is closed. */
+  long failingSinceNanos() {
+    return failingSinceNanos;
+  }
+
+  /** How often it has opened. */
+  long openCount() {
+    return openCount;
+  }
+}

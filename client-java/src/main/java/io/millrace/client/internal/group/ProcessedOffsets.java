@@ -1,0 +1,17 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.OffsetSpan;
+import java.util.List;
+
+/**
+ * What a group has done with a partition, as it is committed: every record below {@code committed},
+ * and those in the spans above it.
+ *
+ * @param above ascending, apart from each other and from {@code committed}
+ */
+record ProcessedOffsets(long committed, List<OffsetSpan> above) {
+
+  ProcessedOffsets {
+    above = List.copyOf(above);
+  }
+}

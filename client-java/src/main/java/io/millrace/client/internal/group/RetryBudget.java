@@ -1,0 +1,48 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.RetryInPlace;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * How many retries in place are affordable: a share of the successes, and a few every second. When
+ * most calls fail, successes and with them the budget dry up, and retries do not double the load on
+ * what is failing already.
+ *
+ * <p>Threads: guarded by its owner; time comes from the caller.
+ */
+final class RetryBudget {
+
+  /** What can be saved up: this many seconds of the steady part, and at least some. */
+  private static final double BURST_SECONDS = 10;
+
+  private static final double MIN_CAPACITY = 10;
+  private static final double NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
+
+  private final double perSuccess;
+  private final double perSecond;
+  private final double capacity;
+  private double tokens;
+  private long lastNanos;
+
+  RetryBudget(RetryInPlace config, long nowNanos) {
+    this.perSuccess = config.budgetShare();
+    this.perSecond = config.budgetPerSecond();
+    this.capacity = Math.max(MIN_CAPACITY, perSecond * BURST_SECONDS);
+    this.tokens = perSecond == 0 && perSuccess == 0 ? 0 : capacity;
+    this.lastNanos = nowNanos;
+  }
+
+  void succeeded() {
+    tokens = Math.min(capacity, tokens + perSuccess);
+  }
+
+  boolean tryAcquire(long nowNanos) {
+    tokens = Math.min(capacity, tokens + (nowNanos - lastNanos) / NANOS_PER_SECOND * perSecond);
+    lastNanos = nowNanos;
+    if (tokens < 1) {
+      return false;
+    }
+    tokens--;
+    return true;
+  }
+}

@@ -1,0 +1,278 @@
+package io.millrace.client.consumer;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.client.ClientConfig;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.Prefetch;
+import io.millrace.client.Producer;
+import io.millrace.client.ProducerConfig;
+import io.millrace.client.Records;
+import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.fake.FakeCluster;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.ShrinkingMode;
+import net.jqwik.api.constraints.IntRange;
+import net.jqwik.api.lifecycle.AfterContainer;
+import net.jqwik.api.lifecycle.BeforeContainer;
+
+/**
+ * Batches larger than the prefetch, any number of workers that finish in any order, failures,
+ * leaders that move, members that die and come: every record is handled, each key in its order, and
+ * what is in hand never exceeds the prefetch.
+ */
+class ConsumerProperties {
+
+  private static final int PARTITIONS = 3;
+  private static final int KEYS = 9;
+  private static final AtomicInteger TOPICS = new AtomicInteger();
+
+  private static FakeCluster cluster;
+
+  @BeforeContainer
+  static void start() {
+    cluster = new FakeCluster(3);
+  }
+
+  @AfterContainer
+  static void stop() {
+    cluster.close();
+  }
+
+  @Property(tries = 18, shrinking = ShrinkingMode.OFF)
+  void everyRecordIsHandledInTheOrderOfItsKeyWithinTheCredit(
+      @ForAll long seed,
+      @ForAll @IntRange(min = 1, max = 12) int prefetch,
+      @ForAll @IntRange(min = 0, max = 4) int cap,
+      @ForAll @IntRange(min = 1, max = 6) int workers,
+      @ForAll @IntRange(min = 0, max = 2) int deaths) {
+    Random random = new Random(seed);
+    String topic = "t" + TOPICS.incrementAndGet();
+    cluster.createTopic(topic, PARTITIONS);
+    MillraceClient sender = newClient();
+    Map<Integer, Integer> sent = produce(sender, topic, random);
+    int records = sum(sent);
+    int pausedKey = random.nextInt(KEYS);
+    Map<String, List<Integer>> handled = new ConcurrentHashMap<>();
+    ConsumerConfig config =
+        ConsumerConfig.of("g", topic)
+            .withWorkers(workers)
+            .withPrefetch(Prefetch.of(prefetch).withPerPartition(cap))
+            .withTimes(new MemberTimes().withSessionTimeoutMillis(500).withCommitIntervalMillis(3))
+            .withFailurePolicy(
+                FailurePolicy.then(FailurePolicy.Action.DROP)
+                    .withInPlace(
+                        new RetryInPlace().withTries(1_000).withDelays(0, 2).withBudget(1, 1_000))
+                    .withCircuitBreaker(CircuitBreaker.never()));
+    for (int life = 0; life <= deaths; life++) {
+      boolean last = life == deaths;
+      MillraceClient client = newClient();
+      Consumer consumer = client.consumer(config, record -> handle(record, handled));
+      if (last) {
+        // Whatever its length, a key that waits holds up no other one.
+        consumer.pauseKey(topic, Records.bytes("k" + pausedKey));
+        int others = records - sent.getOrDefault(pausedKey, 0);
+        await()
+            .atMost(Duration.ofSeconds(30))
+            .pollInterval(Duration.ofMillis(5))
+            .until(() -> handledWithout(handled, "k" + pausedKey) == others);
+        consumer.resumeKey(topic, Records.bytes("k" + pausedKey));
+        await()
+            .atMost(Duration.ofSeconds(30))
+            .pollInterval(Duration.ofMillis(5))
+            .until(() -> committed(topic) == records);
+      } else {
+        int until = random.nextInt(records);
+        await()
+            .atMost(Duration.ofSeconds(30))
+            .until(() -> handled.values().stream().mapToInt(List::size).sum() >= until);
+        cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
+        client.abandon();
+      }
+      assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
+      assertThat(consumer.stats().dropped()).isZero();
+      client.close(0);
+    }
+    sender.close(0);
+    check(handled, records);
+  }
+
+  /** The same for poll, whose caller fails records by chance and says in any order what became. */
+  @Property(tries = 8, shrinking = ShrinkingMode.OFF)
+  void whatIsPolledComesInTheOrderOfItsKeyAlsoOverFailures(
+      @ForAll long seed,
+      @ForAll @IntRange(min = 1, max = 12) int prefetch,
+      @ForAll boolean manual,
+      @ForAll @IntRange(min = 0, max = 2) int deaths) {
+    Random random = new Random(seed);
+    String topic = "t" + TOPICS.incrementAndGet();
+    cluster.createTopic(topic, PARTITIONS);
+    MillraceClient sender = newClient();
+    int records = sum(produce(sender, topic, random));
+    Map<String, List<Integer>> handled = new ConcurrentHashMap<>();
+    ConsumerConfig config =
+        ConsumerConfig.of("g", topic)
+            .withAckMode(manual ? AckMode.MANUAL : AckMode.AT_LEAST_ONCE)
+            .withPrefetch(prefetch)
+            .withTimes(new MemberTimes().withSessionTimeoutMillis(500).withCommitIntervalMillis(3))
+            .withFailurePolicy(
+                FailurePolicy.then(FailurePolicy.Action.DROP)
+                    .withInPlace(
+                        new RetryInPlace().withTries(1_000).withDelays(0, 2).withBudget(1, 1_000))
+                    .withCircuitBreaker(CircuitBreaker.never()));
+    for (int life = 0; life <= deaths; life++) {
+      boolean last = life == deaths;
+      int until = random.nextInt(records);
+      MillraceClient client = newClient();
+      Consumer consumer = client.consumer(config);
+      List<ConsumerRecord> out = new ArrayList<>();
+      await()
+          .atMost(Duration.ofSeconds(30))
+          .pollInterval(Duration.ofMillis(1))
+          .until(
+              () -> {
+                for (int i = 0; i < 10; i++) {
+                  pollOnce(consumer, manual, out, handled, random);
+                }
+                return last
+                    ? committed(topic) == records
+                    : handled.values().stream().mapToInt(List::size).sum() >= until;
+              });
+      if (!last) {
+        cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
+        client.abandon();
+      }
+      assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
+      assertThat(consumer.stats().dropped()).isZero();
+      client.close(0);
+    }
+    sender.close(0);
+    check(handled, records);
+  }
+
+  /** In mode MANUAL some records stay out until a later poll. */
+  private static void pollOnce(
+      Consumer consumer,
+      boolean manual,
+      List<ConsumerRecord> out,
+      Map<String, List<Integer>> handled,
+      Random random) {
+    out.addAll(consumer.poll(5));
+    List<ConsumerRecord> stay = new ArrayList<>();
+    Set<String> waiting = new HashSet<>();
+    for (ConsumerRecord record : out) {
+      String key = new String(record.key(), UTF_8);
+      boolean later = manual && (waiting.contains(key) || random.nextInt(4) == 0);
+      if (!consumer.isCurrent(record)) {
+        continue;
+      }
+      if (later) {
+        // A caller that keeps order leaves younger ones of the key too.
+        waiting.add(key);
+        stay.add(record);
+      } else if (random.nextInt(6) == 0) {
+        assertThat(consumer.fail(record, new RetryableFailureException("by chance"))).isTrue();
+      } else {
+        handled
+            .computeIfAbsent(key, k -> new ArrayList<>())
+            .add(Integer.parseInt(new String(record.value(), UTF_8)));
+        assertThat(!manual || consumer.ack(record)).isTrue();
+      }
+    }
+    out.clear();
+    out.addAll(stay);
+  }
+
+  private static MillraceClient newClient() {
+    return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+  }
+
+  /** How many records of each key. */
+  private static Map<Integer, Integer> produce(MillraceClient client, String topic, Random random) {
+    Map<Integer, Integer> next = new HashMap<>();
+    try (Producer producer =
+        client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+      for (int batch = 0; batch < 8; batch++) {
+        int size = 1 + random.nextInt(30);
+        for (int i = 0; i < size; i++) {
+          int key = random.nextInt(KEYS);
+          int number = next.merge(key, 1, Integer::sum);
+          producer.send(
+              Records.keyed(topic, "k" + key, Integer.toString(number))
+                  .toPartition(key % PARTITIONS));
+        }
+        producer.flush();
+      }
+    }
+    return next;
+  }
+
+  private static int sum(Map<Integer, Integer> counts) {
+    return counts.values().stream().mapToInt(count -> count).sum();
+  }
+
+  /** Different records of all keys but one. */
+  private static int handledWithout(Map<String, List<Integer>> handled, String key) {
+    int sum = 0;
+    for (Map.Entry<String, List<Integer>> each : handled.entrySet()) {
+      if (!each.getKey().equals(key)) {
+        synchronized (each.getValue()) {
+          sum += each.getValue().stream().mapToInt(number -> number).max().orElse(0);
+        }
+      }
+    }
+    return sum;
+  }
+
+  private static void handle(ConsumerRecord record, Map<String, List<Integer>> handled) {
+    ThreadLocalRandom chance = ThreadLocalRandom.current();
+    if (chance.nextInt(4) == 0) {
+      LockSupport.parkNanos(chance.nextInt(300_000));
+    }
+    if (chance.nextInt(20) == 0) {
+      throw new RetryableFailureException("by chance");
+    }
+    List<Integer> numbers =
+        handled.computeIfAbsent(new String(record.key(), UTF_8), k -> new ArrayList<>());
+    synchronized (numbers) {
+      numbers.add(Integer.parseInt(new String(record.value(), UTF_8)));
+    }
+  }
+
+  private static long committed(String topic) {
+    long sum = 0;
+    for (int p = 0; p < PARTITIONS; p++) {
+      sum += Math.max(0, cluster.committed("g", topic, p));
+    }
+    return sum;
+  }
+
+  /** A number comes again only after a death; then it goes back, and on without a gap. */
+  private static void check(Map<String, List<Integer>> handled, int records) {
+    int highestSum = 0;
+    for (List<Integer> numbers : handled.values()) {
+      int highest = 0;
+      for (int number : numbers) {
+        assertThat(number).isLessThanOrEqualTo(highest + 1);
+        highest = Math.max(highest, number);
+      }
+      highestSum += highest;
+    }
+    assertThat(highestSum).isEqualTo(records);
+  }
+}

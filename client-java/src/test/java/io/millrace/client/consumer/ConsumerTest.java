@@ -1,0 +1,326 @@
+package io.millrace.client.consumer;
+
+import static io.millrace.client.Records.bytes;
+import static io.millrace.client.Records.to;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.client.ConsumerFixture;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.Prefetch;
+import io.millrace.client.Producer;
+import io.millrace.client.ProducerConfig;
+import io.millrace.client.TopicPartition;
+import io.millrace.client.error.InvalidArgumentException;
+import io.millrace.client.fake.Fault;
+import io.millrace.protocol.error.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.CommitRequest;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Test;
+
+/** Handler and poll, ways to acknowledge, credit. */
+class ConsumerTest extends ConsumerFixture {
+
+  // ------------------------------------------------------------------------------ the two styles
+
+  @Test
+  void aHandlerGetsEveryRecordInOrderAndWhatItHandledIsCommitted() {
+    produce("one", 0, 0, 300);
+    Consumer consumer = client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 300);
+    assertThat(seen).isEqualTo(numbers(0, 300));
+    await().until(() -> committed("one", 0) == 300);
+    assertThat(consumer.stats().handled()).isEqualTo(300);
+    assertThat(consumer.assignment()).containsExactly(new TopicPartition("one", 0));
+
+    consumer.close();
+    assertThat(cluster.isHeld("g", "one", 0)).isFalse();
+    assertThat(cluster.members("g")).isEmpty();
+  }
+
+  @Test
+  void polledRecordsCountAsProcessedWhenTheNextPollBegins() {
+    produce("one", 0, 0, 20);
+    Consumer consumer = client.consumer(config("one").withPrefetch(10));
+    int first = poll(consumer).size();
+    assertThat(committed("one", 0)).isZero();
+    assertThat(consumer.commit(2_000)).isTrue();
+    assertThat(committed("one", 0)).isEqualTo(first);
+
+    int second = poll(consumer).size();
+    await().during(Duration.ofMillis(60)).until(() -> committed("one", 0) == first);
+    consumer.poll(0);
+    await().until(() -> committed("one", 0) >= first + second);
+    await().until(() -> consumer.poll(10).isEmpty() && committed("one", 0) == 20);
+  }
+
+  @Test
+  void whatWasPolledAndNotPolledOverComesAgainAfterClose() {
+    produce("one", 0, 0, 5);
+    Consumer consumer = client.consumer(config("one"));
+    assertThat(poll(consumer)).isNotEmpty();
+    consumer.close();
+    assertThat(committed("one", 0)).isZero();
+    Consumer next = client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 5);
+    next.close();
+  }
+
+  @Test
+  void pollIsNotForConsumersWithAHandlerNorAckForAutomaticOnes() {
+    Consumer consumer = client.consumer(config("one"), this::see);
+    assertThatThrownBy(() -> consumer.poll(1)).isInstanceOf(InvalidArgumentException.class);
+    assertThatThrownBy(
+            () -> consumer.ack(new ConsumerRecord("one", 0, 0, 0, null, null, List.of())))
+        .isInstanceOf(InvalidArgumentException.class);
+  }
+
+  // ------------------------------------------------------------------------------ ack modes
+
+  @Test
+  void killedBetweenHandleAndCommitTheRecordComesAgain() {
+    produce("one", 0, 0, 3);
+    cluster.script(
+        (broker, kind, request) -> kind == ApiKind.COMMIT ? new Fault.Silence(false) : Fault.NONE);
+    MillraceClient dying = other();
+    dying.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 3);
+    dying.abandon();
+    cluster.script((broker, kind, request) -> Fault.NONE);
+
+    client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 6);
+    assertThat(seen.subList(3, 6)).isEqualTo(numbers(0, 3));
+  }
+
+  @Test
+  void atMostOnceIsStoredBeforeItIsHandledAndNeverComesAgain() {
+    produce("one", 0, 0, 3);
+    CountDownLatch stuck = new CountDownLatch(1);
+    MillraceClient dying = other();
+    dying.consumer(
+        config("one").withAckMode(AckMode.AT_MOST_ONCE),
+        record -> {
+          assertThat(committed("one", 0)).isGreaterThan(record.offset());
+          see(record);
+          stuck.await();
+        });
+    await().until(() -> seen.size() == 1);
+    dying.abandon();
+    stuck.countDown();
+    produce("one", 0, 3, 2);
+
+    client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE), this::see);
+    await().until(() -> seen.contains("v4"));
+    assertThat(seen).doesNotHaveDuplicates();
+  }
+
+  @Test
+  void atMostOnceCallsTheHandlerOnceEvenIfItFails() {
+    produce("one", 0, 0, 3);
+    Consumer consumer =
+        client.consumer(
+            config("one").withAckMode(AckMode.AT_MOST_ONCE),
+            record -> {
+              see(record);
+              throw new IllegalStateException("always");
+            });
+    await().until(() -> consumer.stats().deadLetters() == 3);
+    assertThat(seen).isEqualTo(numbers(0, 3));
+    assertThat(cluster.values("one.g.dlq", 0)).containsExactlyInAnyOrder("v0", "v1", "v2");
+  }
+
+  @Test
+  void atMostOnceLosesNothingOnCloseWhileItIsBeingStored() {
+    produce("one", 0, 0, 20);
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.COMMIT ? new Fault.Delay(300, true) : Fault.NONE);
+    Consumer consumer = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
+    await()
+        .until(
+            () -> {
+              consumer.poll(0).forEach(this::see);
+              return consumer.stats().unacknowledged() + seen.size() >= 20;
+            });
+    consumer.close();
+    assertThat(cluster.isHeld("g", "one", 0)).isFalse();
+
+    client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 20);
+    assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 20));
+  }
+
+  @Test
+  void atMostOnceLosesNothingOnCloseThatPollHasNotReturned() {
+    produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3");
+    Consumer consumer = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
+    consumer.pauseKey("one", bytes("a"));
+    // Time to wait would let poll return what it has stored; whatever it returns is seen.
+    await()
+        .until(
+            () -> {
+              consumer.poll(0).forEach(this::see);
+              return committed("one", 0) == 6;
+            });
+    assertThat(seen).doesNotContain("a1", "a2", "a3");
+    consumer.close();
+    assertThat(cluster.isHeld("g", "one", 0)).isFalse();
+
+    client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 6);
+    assertThat(seen).containsExactlyInAnyOrder("a1", "b1", "a2", "b2", "a3", "b3");
+  }
+
+  @Test
+  void manualAcknowledgementsInAnyOrderAreCommittedWithGaps() {
+    produce("one", 0, 0, 6);
+    Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
+    List<ConsumerRecord> records = new ArrayList<>();
+    await().until(() -> records.addAll(consumer.poll(100)) | records.size() == 6);
+    assertThat(consumer.ack(records.get(4))).isTrue();
+    assertThat(consumer.ack(records.get(4))).isFalse();
+    assertThat(consumer.ack(records.get(0))).isTrue();
+    assertThat(consumer.ack(records.get(2))).isTrue();
+    assertThat(consumer.commit(2_000)).isTrue();
+    assertThat(committed("one", 0)).isEqualTo(1);
+    assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(2L, 4L);
+    consumer.close(0);
+
+    Consumer next = client.consumer(config("one"), this::see);
+    await().until(() -> seen.size() == 3);
+    assertThat(seen).containsExactly("v1", "v3", "v5");
+    assertThat(next.commit(2_000)).isTrue();
+    assertThat(committed("one", 0)).isEqualTo(6);
+  }
+
+  // ------------------------------------------------------------------------------ credit
+
+  @Test
+  void prefetchOneOverManyPartitionsNeverHasTwoInHand() {
+    cluster.createTopic("twelve", 12);
+    for (int p = 0; p < 12; p++) {
+      produce("twelve", p, p * 100, 10);
+    }
+    AtomicInteger inside = new AtomicInteger();
+    AtomicInteger most = new AtomicInteger();
+    Consumer consumer =
+        client.consumer(
+            config("twelve").withPrefetch(1).withWorkers(4),
+            record -> {
+              most.accumulateAndGet(inside.incrementAndGet(), Math::max);
+              Thread.yield();
+              inside.decrementAndGet();
+              see(record);
+            });
+    await().until(() -> seen.size() == 120);
+    assertThat(most.get()).isEqualTo(1);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
+    assertThat(new HashSet<>(seen)).hasSize(120);
+  }
+
+  /** Partitions without records must not keep the only credit from one that has many. */
+  @Test
+  void prefetchOneIsNotHeldByLongPollsOfEmptyPartitions() {
+    for (int i = 0; i < 60; i++) {
+      produce("t", 1, i, 1);
+    }
+    client.consumer(config("t").withPrefetch(1), this::see);
+    await().atMost(Duration.ofSeconds(10)).until(() -> seen.size() == 60);
+    assertThat(seen).isEqualTo(numbers(0, 60));
+  }
+
+  /** A fetch that waits for new records must not keep back what is here and could be released. */
+  @Test
+  void theEndOfABatchIsNotKeptBackByALongPoll() {
+    Consumer consumer =
+        client.consumer(
+            config("one")
+                .withAckMode(AckMode.MANUAL)
+                .withPrefetch(Prefetch.of(10).withMaxPollRecords(2)));
+    await().until(() -> consumer.poll(0).isEmpty() && consumer.assignment().size() == 1);
+    long start = System.nanoTime();
+    for (int round = 0; round < 20; round++) {
+      try (Producer producer =
+          client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+        for (int i = 0; i < 15; i++) {
+          producer.send(to("one", 0, "v" + i));
+        }
+      }
+      for (int polled = 0; polled < 15; ) {
+        List<ConsumerRecord> records = consumer.poll(5_000);
+        records.forEach(consumer::ack);
+        polled += records.size();
+      }
+    }
+    // One long poll is 500 ms at most, and the end of each batch would wait for one.
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofMillis(2_500));
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
+  }
+
+  @Test
+  void theCapOfAPartitionHoldsWhileOthersGoOn() {
+    produce("t", 0, 0, 50);
+    produce("t", 1, 100, 50);
+    CountDownLatch first = new CountDownLatch(1);
+    Map<Integer, AtomicInteger> inside = new ConcurrentHashMap<>();
+    AtomicInteger most = new AtomicInteger();
+    client.consumer(
+        config("t").withWorkers(20).withPrefetch(Prefetch.of(100).withPerPartition(3)),
+        record -> {
+          AtomicInteger here = inside.computeIfAbsent(record.partition(), p -> new AtomicInteger());
+          most.accumulateAndGet(here.incrementAndGet(), Math::max);
+          if (record.partition() == 0) {
+            first.await();
+          }
+          here.decrementAndGet();
+          see(record);
+        });
+    await().until(() -> seen.size() == 50);
+    assertThat(seen).allMatch(v -> Integer.parseInt(v.substring(1)) >= 100);
+    assertThat(inside.get(0).get()).isEqualTo(3);
+    // What the cap keeps back is not asked for again and again.
+    int fetches = cluster.seen(ApiKind.FETCH).size();
+    await().during(Duration.ofMillis(400)).until(() -> true);
+    assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(20);
+    first.countDown();
+    await().until(() -> seen.size() == 100);
+    assertThat(most.get()).isLessThanOrEqualTo(3);
+  }
+
+  /**
+   * Each attempt is a new entry at the end of the log: if all had the same time, a log that takes
+   * longer would never answer one.
+   */
+  @Test
+  void aSlowLogAnswersClaimCommitAndRelease() {
+    produce("one", 0, 0, 1);
+    long neededMillis = 8_000;
+    cluster.script(
+        (broker, kind, request) -> {
+          if (request instanceof ClaimRequest claim
+              && claim.getContext().getDeadlineMillis() < neededMillis) {
+            return Fault.refuseEach(ErrorCode.REQUEST_TIMEOUT);
+          }
+          return request instanceof CommitRequest commit
+                  && commit.getContext().getDeadlineMillis() < neededMillis
+              ? Fault.refuse(ErrorCode.REQUEST_TIMEOUT)
+              : Fault.NONE;
+        });
+    Consumer consumer = client.consumer(config("one"), this::see);
+    await().until(() -> committed("one", 0) == 1);
+    assertThat(seen).containsExactly("v0");
+    consumer.close();
+    await().until(() -> !cluster.isHeld("g", "one", 0));
+  }
+}

@@ -1,0 +1,175 @@
+package io.millrace.client.internal.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.client.consumer.OffsetSpan;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class PartitionProgressTest {
+
+  private static PartitionProgress from(long committed, OffsetSpan... above) {
+    return new PartitionProgress(new ProcessedOffsets(committed, List.of(above)), 100);
+  }
+
+  private static void take(PartitionProgress progress, long... offsets) {
+    for (long offset : offsets) {
+      progress.take(offset);
+    }
+  }
+
+  @Test
+  void theOldestOpenRecordHoldsTheCommittedOffsetAndTheOthersBecomeSpans() {
+    PartitionProgress progress = from(10);
+    take(progress, 10, 11, 12, 13, 14);
+    progress.done(11);
+    progress.done(12);
+    progress.done(14);
+
+    assertThat(progress.current())
+        .isEqualTo(
+            new ProcessedOffsets(10, List.of(new OffsetSpan(11, 13), new OffsetSpan(14, 15))));
+
+    progress.done(10);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(13, List.of(new OffsetSpan(14, 15))));
+    progress.done(13);
+    assertThat(progress.current()).isEqualTo(new ProcessedOffsets(15, List.of()));
+  }
+
+  @Test
+  void gapsCountAsDone() {
+    PartitionProgress progress = from(0);
+    take(progress, 3, 1_000_000);
+    progress.done(1_000_000);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(3, List.of(new OffsetSpan(4, 1_000_001))));
+    progress.done(3);
+    assertThat(progress.committed()).isEqualTo(1_000_001);
+    progress.skipTo(1_000_500);
+    assertThat(progress.committed()).isEqualTo(1_000_500);
+  }
+
+  @Test
+  void whatAnEarlierOwnerHasDoneIsKnownAndStaysInEveryCommit() {
+    PartitionProgress progress = from(5, new OffsetSpan(6, 8), new OffsetSpan(20, 30));
+    assertThat(progress.isInherited(5)).isFalse();
+    assertThat(progress.isInherited(7)).isTrue();
+    assertThat(progress.isInherited(29)).isTrue();
+    assertThat(progress.isInherited(30)).isFalse();
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(5, List.of(new OffsetSpan(6, 8), new OffsetSpan(20, 30))));
+
+    progress.take(5);
+    assertThat(progress.position()).isEqualTo(8);
+    progress.take(8);
+    progress.done(8);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(5, List.of(new OffsetSpan(6, 9), new OffsetSpan(20, 30))));
+    progress.done(5);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(9, List.of(new OffsetSpan(20, 30))));
+  }
+
+  @Test
+  void whatIsKnownRightAtThePositionMovesIt() {
+    PartitionProgress progress = from(5, new OffsetSpan(5, 8), new OffsetSpan(8, 9));
+    assertThat(progress.position()).isEqualTo(9);
+    assertThat(progress.current()).isEqualTo(new ProcessedOffsets(9, List.of()));
+  }
+
+  @Test
+  void aGapThatEndsInsideWhatIsKnownEndsBehindIt() {
+    PartitionProgress progress = from(0, new OffsetSpan(10, 20), new OffsetSpan(40, 50));
+    progress.skipTo(15);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(20, List.of(new OffsetSpan(40, 50))));
+  }
+
+  @Test
+  void atTheBoundNoMoreIsTakenUntilTheOldestIsDone() {
+    PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 3);
+    take(progress, 0, 1, 2);
+    assertThat(progress.mayTake()).isFalse();
+    assertThatThrownBy(() -> progress.take(3)).isInstanceOf(IllegalStateException.class);
+    progress.done(1);
+    assertThat(progress.mayTake()).isTrue();
+  }
+
+  /** As many spans as can be stored, and nothing open: the first hole must still be taken. */
+  @Test
+  void aFullCommitIsNoDeadEnd() {
+    PartitionProgress progress =
+        new PartitionProgress(
+            new ProcessedOffsets(0, List.of(new OffsetSpan(2, 3), new OffsetSpan(4, 5))), 2);
+    assertThat(progress.mayTake()).isTrue();
+    progress.take(0);
+    assertThat(progress.mayTake()).isFalse();
+    progress.done(0);
+    progress.take(1);
+    assertThat(progress.current().above()).hasSize(2);
+    progress.done(1);
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(3, List.of(new OffsetSpan(4, 5))));
+  }
+
+  @Test
+  void whatWasDoneTooEarlyIsOpenAgainUnlessACommitHasNoRoomForIt() {
+    PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 2);
+    for (long offset = 0; offset < 8; offset++) {
+      progress.take(offset);
+      progress.done(offset);
+    }
+    assertThat(progress.reopen(List.of(0L, 2L, 4L))).isFalse();
+    assertThat(progress.current()).isEqualTo(new ProcessedOffsets(8, List.of()));
+    assertThat(progress.reopen(List.of(2L, 5L, 6L, 7L))).isTrue();
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(2, List.of(new OffsetSpan(3, 5))));
+  }
+
+  @Test
+  void nothingIsTakenTwice() {
+    PartitionProgress progress = from(0, new OffsetSpan(5, 6));
+    progress.take(0);
+    assertThatThrownBy(() -> progress.take(0)).isInstanceOf(IllegalArgumentException.class);
+    assertThatThrownBy(() -> progress.take(5)).isInstanceOf(IllegalArgumentException.class);
+    assertThat(progress.done(0)).isTrue();
+    assertThat(progress.done(0)).isFalse();
+  }
+
+  @Test
+  void oneCommitIsUnderWayAndTheNextCarriesTheNewest() {
+    PartitionProgress progress = from(0);
+    CommitLedger ledger = new CommitLedger(progress, true);
+    assertThat(ledger.next()).isNull();
+
+    take(progress, 0, 1, 2);
+    progress.done(0);
+    ProcessedOffsets first = ledger.next();
+    assertThat(first.committed()).isEqualTo(1);
+    progress.done(1);
+    progress.done(2);
+    assertThat(ledger.next()).isNull();
+    assertThat(ledger.isClean()).isFalse();
+
+    ledger.stored(first);
+    assertThat(ledger.storedOffset()).isEqualTo(1);
+    assertThat(ledger.isClean()).isFalse();
+    ProcessedOffsets second = ledger.next();
+    assertThat(second.committed()).isEqualTo(3);
+    ledger.failed();
+    assertThat(ledger.storedOffset()).isEqualTo(1);
+    ProcessedOffsets again = ledger.next();
+    assertThat(again).isEqualTo(second);
+    ledger.stored(again);
+    assertThat(ledger.isClean()).isTrue();
+    assertThat(ledger.next()).isNull();
+  }
+
+  @Test
+  void aPlaceToBeginThatIsNotStoredYetIsCommittedFirst() {
+    CommitLedger ledger = new CommitLedger(from(70), false);
+    assertThat(ledger.next()).isEqualTo(new ProcessedOffsets(70, List.of()));
+  }
+}

@@ -1,0 +1,233 @@
+package io.millrace.tools.dlq;
+
+import io.millrace.client.Admin;
+import io.millrace.client.Admin.OffsetAndTime;
+import io.millrace.client.CommittedOffset;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.OffsetSpec;
+import io.millrace.client.Reader;
+import io.millrace.client.ReaderConfig;
+import io.millrace.client.TopicPartition;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.tools.Calls;
+import io.millrace.tools.CommandFailure;
+import io.millrace.tools.UsageFailure;
+import io.millrace.tools.Words;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.LongStream;
+
+/**
+ * The dead letters of one topic and group. Those that were redriven or set aside are marked: as
+ * processed by a group of this class's own, so they are never handled twice by repeated commands,
+ * also one key at a time.
+ *
+ * <p>Threads: one.
+ */
+public final class DeadLetters {
+
+  static final String SUFFIX = ".dlq";
+
+  /** Whose committed offsets are the marks. */
+  public static final String PROGRESS_GROUP = "millrace-dlq";
+
+  /** Gaps that the broker stores; beyond it letters must be dealt with from the oldest on. */
+  private static final int MAX_RANGES = 1_000;
+
+  private static final long POLL_MILLIS = 500;
+
+  private final MillraceClient client;
+  private final Admin admin;
+  private final Duration timeout;
+  private final String topic;
+  private final List<TopicPartition> partitions = new ArrayList<>();
+  private final Map<TopicPartition, Long> starts = new LinkedHashMap<>();
+  private final Map<TopicPartition, Long> ends = new LinkedHashMap<>();
+  private final Map<TopicPartition, CommittedOffset> marks = new LinkedHashMap<>();
+
+  public DeadLetters(MillraceClient client, String topic, Duration timeout)
+      throws InterruptedException {
+    if (!topic.endsWith(SUFFIX)) {
+      throw new UsageFailure(
+          "'" + topic + "' does not end in " + SUFFIX + "; see the names with dlq list");
+    }
+    this.client = client;
+    this.admin = client.admin();
+    this.timeout = timeout;
+    this.topic = topic;
+    int count = Topics.existing(admin, topic, timeout).partitions().size();
+    for (int p = 0; p < count; p++) {
+      partitions.add(new TopicPartition(topic, p));
+    }
+    listOffsets(OffsetSpec.earliest(), starts);
+    listOffsets(OffsetSpec.latest(), ends);
+    marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
+  }
+
+  private void listOffsets(OffsetSpec spec, Map<TopicPartition, Long> into)
+      throws InterruptedException {
+    Map<TopicPartition, OffsetAndTime> found =
+        Calls.await(admin.listOffsets(partitions, spec), timeout);
+    partitions.forEach(tp -> into.put(tp, found.get(tp).offset()));
+  }
+
+  String topic() {
+    return topic;
+  }
+
+  List<TopicPartition> partitions() {
+    return partitions;
+  }
+
+  /** In the log, dealt with or not. */
+  long stored() {
+    return partitions.stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
+  }
+
+  /** Not dealt with. */
+  public long open() {
+    long open = 0;
+    for (TopicPartition tp : partitions) {
+      CommittedOffset mark = marks.get(tp);
+      long from = starts.get(tp);
+      if (mark != null) {
+        from = Math.max(from, mark.offset());
+        for (OffsetSpan range : mark.processedAbove()) {
+          open -= Math.max(0, range.end() - Math.max(range.first(), from));
+        }
+      }
+      open += Math.max(0, ends.get(tp) - from);
+    }
+    return open;
+  }
+
+  long end(TopicPartition partition) {
+    return ends.get(partition);
+  }
+
+  /** Takes one letter; false = enough. */
+  interface Visitor {
+    boolean visit(ConsumerRecord letter) throws InterruptedException;
+  }
+
+  /** Open letters that were there when this was made, each partition in its order. */
+  void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
+      throws InterruptedException {
+    long left = selection.maxRecords();
+    try (Reader reader = client.reader(new ReaderConfig())) {
+      reader.assign(partitions);
+      for (TopicPartition tp : partitions) {
+        CommittedOffset mark = marks.get(tp);
+        reader.seek(tp, mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset()));
+      }
+      long quietSince = System.nanoTime();
+      while (partitions.stream().anyMatch(tp -> reader.position(tp) < ends.get(tp))) {
+        List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
+        if (!polled.isEmpty()) {
+          quietSince = System.nanoTime();
+        } else if (System.nanoTime() - quietSince > timeout.toNanos()) {
+          throw new CommandFailure(
+              "no letter of " + topic + " for " + timeout.toSeconds() + " s: " + reader.health());
+        }
+        for (ConsumerRecord letter : polled) {
+          if (isOpen(letter)
+              && selection.matches(letter)
+              && (!visitor.visit(letter) || --left == 0)) {
+            return;
+          }
+          quietSince = System.nanoTime();
+        }
+      }
+    }
+  }
+
+  private boolean isOpen(ConsumerRecord letter) {
+    TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+    CommittedOffset mark = marks.get(tp);
+    return letter.offset() < ends.get(tp) && (mark == null || !mark.isProcessed(letter.offset()));
+  }
+
+  /** Letters that are dealt with and not yet marked as such. */
+  final class Marker {
+    private final Map<TopicPartition, List<OffsetSpan>> pending = new LinkedHashMap<>();
+
+    /** Refuses a letter that could not be marked; to be asked before anything is done with it. */
+    void checkCanMark(ConsumerRecord letter) {
+      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+      List<OffsetSpan> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
+      append(ranges, letter.offset());
+      CommittedOffset mark = marks.get(tp);
+      dropBelow(tp, ranges);
+      if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
+        throw new CommandFailure(
+            "more than "
+                + MAX_RANGES
+                + " separate letters of "
+                + tp
+                + " are dealt with out of order; redrive or purge the oldest ones first");
+      }
+    }
+
+    void add(ConsumerRecord letter) {
+      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+      append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), letter.offset());
+    }
+
+    private void append(List<OffsetSpan> ranges, long offset) {
+      OffsetSpan last = ranges.isEmpty() ? null : ranges.get(ranges.size() - 1);
+      if (last != null && last.end() == offset) {
+        ranges.set(ranges.size() - 1, new OffsetSpan(last.first(), offset + 1));
+      } else {
+        ranges.add(new OffsetSpan(offset, offset + 1));
+      }
+    }
+
+    /** Takes out the spans that only move the end of what is dealt with in order; that end. */
+    private long dropBelow(TopicPartition tp, List<OffsetSpan> ranges) {
+      CommittedOffset mark = marks.get(tp);
+      long below = mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset());
+      while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
+        below = Math.max(below, ranges.remove(0).end());
+      }
+      return below;
+    }
+
+    void store() throws InterruptedException {
+      for (Map.Entry<TopicPartition, List<OffsetSpan>> each : pending.entrySet()) {
+        List<OffsetSpan> ranges = new ArrayList<>(each.getValue());
+        long below = dropBelow(each.getKey(), ranges);
+        Calls.await(admin.markProcessed(PROGRESS_GROUP, each.getKey(), below, ranges), timeout);
+      }
+      marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
+      pending.forEach((tp, ranges) -> requireMarked(tp, ranges, marks.get(tp)));
+      pending.clear();
+    }
+  }
+
+  /** A broker whose memory for groups is used up keeps no spans, and says nothing of it. */
+  static void requireMarked(
+      TopicPartition tp, List<OffsetSpan> ranges, CommittedOffset markOrNull) {
+    long lost =
+        ranges.stream()
+            .flatMapToLong(range -> LongStream.range(range.first(), range.end()))
+            .filter(offset -> markOrNull == null || !markOrNull.isProcessed(offset))
+            .count();
+    if (lost > 0) {
+      throw new CommandFailure(
+          Words.count(lost, "letter")
+              + " of "
+              + tp
+              + " could not be marked as dealt with and would be redriven again: the broker has no"
+              + " memory left for letters out of order; redrive or purge the oldest ones first");
+    }
+  }
+
+  Marker marker() {
+    return new Marker();
+  }
+}
