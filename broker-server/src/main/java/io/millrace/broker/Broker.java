@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.LeaderMover;
 import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.raft.JRaftRuntime;
@@ -175,7 +176,7 @@ public final class Broker implements AutoCloseable {
   }
 
   /** A broker listens at this address now: it said so itself, or whoever started it says so. */
-  public void peerSaid(int brokerId, String host, int port) {
+  public void updatePeerAddress(int brokerId, String host, int port) {
     parts.others.said(brokerId, host, port);
   }
 
@@ -258,7 +259,7 @@ public final class Broker implements AutoCloseable {
     }
     LOG.info("broker {} stops", parts.identity.id());
     stopped = true;
-    stopTakingOn();
+    stopBalancing();
     try {
       if (handOverMillis > 0) {
         parts.transfers.handOverAll(handOverMillis);
@@ -271,7 +272,7 @@ public final class Broker implements AutoCloseable {
     parts.partitions.all().forEach(Partition::shutDown);
     parts.groups.close();
     if (!parts.server.drain(DRAIN_MILLIS)) {
-      LOG.warn("{} requests were not answered before the stop", parts.server.unanswered());
+      LOG.warn("{} requests were not answered before the stop", parts.server.inFlightRequests());
     }
     stopParts();
     // Last, and only if it is true: the next start trusts every log to its end because of it.
@@ -295,14 +296,14 @@ public final class Broker implements AutoCloseable {
     stopped = true;
     // First: nothing that the closing does may reach the others, as nothing of a killed process.
     parts.network.faults().isolateFromAll();
-    stopTakingOn();
+    stopBalancing();
     parts.groups.close();
     stopParts();
     parts.directory.close();
   }
 
   /** It moves no leaders about and registers no more: both would undo the handing over. */
-  private void stopTakingOn() {
+  private void stopBalancing() {
     parts.balancer.close();
     parts.registrar.close();
   }

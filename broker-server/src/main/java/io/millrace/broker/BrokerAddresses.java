@@ -1,6 +1,7 @@
 package io.millrace.broker;
 
 import io.millrace.broker.cluster.BrokerEntry;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.raft.transport.PeerNetwork;
 import java.net.InetSocketAddress;
 import java.util.Map;

@@ -6,9 +6,9 @@ import io.millrace.broker.api.ClaimHandler;
 import io.millrace.broker.api.CommitHandler;
 import io.millrace.broker.api.CreateTopicHandler;
 import io.millrace.broker.api.DecommissionHandler;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.DeleteRecordsHandler;
 import io.millrace.broker.api.DeleteTopicHandler;
-import io.millrace.broker.api.DistinctErrors;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.api.GroupDeleteHandler;
 import io.millrace.broker.api.GroupDescribeHandler;
@@ -16,7 +16,6 @@ import io.millrace.broker.api.GroupEraseHandler;
 import io.millrace.broker.api.GroupHeartbeatHandler;
 import io.millrace.broker.api.GroupListHandler;
 import io.millrace.broker.api.GroupResetHandler;
-import io.millrace.broker.api.Handlers;
 import io.millrace.broker.api.HelloHandler;
 import io.millrace.broker.api.InitProducerIdHandler;
 import io.millrace.broker.api.LeaderAnnouncementHandler;
@@ -41,7 +40,8 @@ import io.millrace.broker.api.ReplicaFetchHandler;
 import io.millrace.broker.api.ReplicaOperations;
 import io.millrace.broker.api.ReplicaStateHandler;
 import io.millrace.broker.api.RequestLimits;
-import io.millrace.broker.api.RequestRefusedException;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TransferLeaderHandler;
 import io.millrace.broker.cluster.GroupRuntime;
 import io.millrace.broker.cluster.LeaderDirectory;
@@ -56,7 +56,7 @@ import io.millrace.broker.raft.refill.Refills;
 import io.millrace.broker.raft.refill.ReplicaSource;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerRequests;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.util.Timer;
 import java.util.List;
@@ -99,16 +99,16 @@ record BrokerHandlers(
     Predicate<String> knownGroups,
     Executor copies,
     ReplicaOperations operations,
-    DistinctErrors errors) {
+    DeduplicatingErrorLog errors) {
 
   /** Is told where a broker listens, by the broker itself. */
   interface PeerGreeting {
     void peerSaid(int brokerId, String host, int port);
   }
 
-  Handlers all() {
+  Routes all() {
     RequestLimits limits = RequestLimits.DEFAULT;
-    return new Handlers(
+    return new Routes(
         List.of(
             new HelloHandler(self, maxFrameBytes, Broker.FEATURE_LEVEL, Broker.VERSION),
             new MetadataHandler(metadata, metadataCaughtUp, limits),
@@ -151,7 +151,7 @@ record BrokerHandlers(
 
   private List<LeaderDirectory.Key> leaderless() {
     if (!metadataCaughtUp.getAsBoolean()) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.NOT_READY,
           "this broker does not know yet which partitions it has; ask again after a moment");
     }
@@ -167,7 +167,7 @@ record BrokerHandlers(
         return;
       }
       if (refusal != null) {
-        throw new RequestRefusedException(ErrorCode.INCARNATION_MISMATCH, refusal);
+        throw new RequestRejectedException(ErrorCode.INCARNATION_MISMATCH, refusal);
       }
       greeting.peerSaid(hello.getBrokerId(), hello.getHost(), hello.getPort());
     };

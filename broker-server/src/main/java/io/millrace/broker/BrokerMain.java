@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import java.io.IOException;

@@ -1,7 +1,6 @@
 package io.millrace.broker;
 
-import io.millrace.broker.api.DistinctErrors;
-import io.millrace.broker.api.GroupRetention;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.cluster.BalancerDriver;
 import io.millrace.broker.cluster.BrokerRegistrar;
@@ -16,6 +15,8 @@ import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.ReconcilerThread;
 import io.millrace.broker.cluster.ThreadScheduler;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.net.NettyServer;
@@ -350,7 +351,7 @@ final class BrokerParts {
                 replicaSource,
                 recovery,
                 operators),
-            new DistinctErrors(LOG));
+            new DeduplicatingErrorLog(LOG));
     server =
         new NettyServer(
             config.network(),

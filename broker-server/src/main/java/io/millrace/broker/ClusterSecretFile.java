@@ -1,5 +1,6 @@
 package io.millrace.broker;
 
+import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.raft.transport.ClusterSecret;
 import java.io.IOException;

@@ -19,7 +19,7 @@ import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.Replicas;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.VotesJournal;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.TopicSettings;

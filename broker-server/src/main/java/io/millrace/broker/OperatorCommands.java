@@ -12,8 +12,8 @@ import io.millrace.broker.cluster.TopicEntry;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.Replicas;
 import io.millrace.broker.raft.refill.ReplicaSource;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupRequest;
@@ -94,7 +94,7 @@ final class OperatorCommands implements ReplicaOperations {
   }
 
   static MillraceException refused(String text) {
-    return new MillraceException(ErrorCode.REFUSED, text);
+    return new MillraceException(ErrorCode.REJECTED, text);
   }
 
   @Override

@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerTls;

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ReplicaId;
 import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.Retention;

@@ -2,9 +2,9 @@ package io.millrace.broker;
 
 import com.alipay.sofa.jraft.core.State;
 import io.millrace.broker.api.BrokerStatusHandler;
-import io.millrace.broker.api.GroupRetention;
 import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogDamagedException;

@@ -1,11 +1,11 @@
 package io.millrace.embedded;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.BrokerConfig;
 import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.DataDirectory;
-import io.millrace.broker.HostPort;
-import io.millrace.broker.RetentionTimes;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.HostPort;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.net.NetworkConfig;
@@ -332,7 +332,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private static void introduce(Broker broker, Broker other) {
     InetSocketAddress address = other.address();
-    broker.peerSaid(other.identity().id(), address.getHostString(), address.getPort());
+    broker.updatePeerAddress(other.identity().id(), address.getHostString(), address.getPort());
   }
 
   private synchronized void fatal(String reason) {

@@ -3,6 +3,8 @@ package io.millrace.broker;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.log.DirectDisk;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -2,7 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.RetentionTimes;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
@@ -14,8 +14,8 @@ import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicChange;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.util.Random;

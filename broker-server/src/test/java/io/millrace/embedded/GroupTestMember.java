@@ -1,8 +1,8 @@
 package io.millrace.embedded;
 
 import io.millrace.broker.net.RawClient;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.ClaimPartition;

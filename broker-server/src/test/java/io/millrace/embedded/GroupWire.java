@@ -6,7 +6,7 @@ import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.TopicEntry;
 import io.millrace.broker.net.RawClient;
 import io.millrace.broker.partition.PartitionId;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;

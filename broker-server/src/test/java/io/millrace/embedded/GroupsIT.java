@@ -2,7 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.RetentionTimes;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.GroupAdmin;
@@ -13,10 +13,10 @@ import io.millrace.client.ProducerRecord;
 import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.Compression;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimResult;

@@ -2,7 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.RetentionTimes;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;

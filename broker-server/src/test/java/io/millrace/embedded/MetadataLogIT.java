@@ -2,13 +2,13 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.RetentionTimes;
 import io.millrace.broker.cluster.MetadataState;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HeartbeatKind;

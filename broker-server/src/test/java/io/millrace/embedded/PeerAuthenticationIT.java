@@ -15,7 +15,7 @@ import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.Receipt;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.Gauge;

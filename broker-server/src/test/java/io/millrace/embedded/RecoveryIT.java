@@ -12,7 +12,7 @@ import io.millrace.client.ProducerConfig;
 import io.millrace.client.ProducerRecord;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ReplicaHealth;

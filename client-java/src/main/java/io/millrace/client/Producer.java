@@ -12,8 +12,8 @@ import java.util.concurrent.CompletableFuture;
  * the client's one callback thread: a slow callback delays other callbacks, never the network; a
  * callback must not wait for another future of this client.
  *
- * <p>Errors: a future fails with a {@link io.millrace.protocol.error.MillraceException} whose
- * {@code outcome()} says whether the record is certainly not stored (NOT_DONE) or may be (UNKNOWN).
+ * <p>Errors: a future fails with a {@link io.millrace.common.MillraceException} whose {@code
+ * outcome()} says whether the record is certainly not stored (NOT_DONE) or may be (UNKNOWN).
  * Nothing is thrown by {@code send}.
  */
 public interface Producer extends AutoCloseable {

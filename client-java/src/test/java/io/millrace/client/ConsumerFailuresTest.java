@@ -17,7 +17,7 @@ import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.consumer.TypedHandler;
 import io.millrace.client.fake.Fault;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import java.lang.ref.WeakReference;

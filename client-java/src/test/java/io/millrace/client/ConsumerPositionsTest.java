@@ -13,7 +13,7 @@ import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.RecordsLostException;
 import io.millrace.client.fake.Fault;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.time.Instant;
@@ -347,7 +347,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.CLAIM && refused.compareAndSet(false, true)
-                ? Fault.refuseEach(ErrorCode.REFUSED)
+                ? Fault.refuseEach(ErrorCode.REJECTED)
                 : Fault.NONE);
     cluster.addPartitions("one", 1);
     try (MillraceClient sender = newClient();

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.RecordView;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
 import io.millrace.protocol.frame.ApiKind;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -3,7 +3,7 @@ package io.millrace.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

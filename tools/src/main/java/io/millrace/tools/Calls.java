@@ -1,6 +1,6 @@
 package io.millrace.tools;
 
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;

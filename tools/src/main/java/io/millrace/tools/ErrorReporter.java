@@ -1,10 +1,10 @@
 package io.millrace.tools;
 
-import io.millrace.broker.ConfigException;
 import io.millrace.broker.DataDirectoryException;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.broker.config.ConfigException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;

@@ -1,7 +1,7 @@
 package io.millrace.tools;
 
 import io.millrace.client.FsyncPolicy;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.Outcome;
 import java.util.Collection;
 import java.util.List;
 import java.util.Locale;

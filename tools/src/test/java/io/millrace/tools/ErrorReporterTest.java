@@ -2,8 +2,8 @@ package io.millrace.tools;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;

@@ -8,9 +8,9 @@ import io.millrace.protocol.message.AlterTopicRequest;
 public final class AlterTopicHandler implements RequestHandler {
 
   private final MetadataService metadata;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public AlterTopicHandler(MetadataService metadata, DistinctErrors errors) {
+  public AlterTopicHandler(MetadataService metadata, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.errors = errors;
   }

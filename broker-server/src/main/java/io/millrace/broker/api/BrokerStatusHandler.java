@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -48,7 +48,7 @@ public final class BrokerStatusHandler implements RequestHandler {
   private final String version;
   private final Source source;
   private final Executor executor;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
   private final long startedNanos = System.nanoTime();
 
   public BrokerStatusHandler(
@@ -56,7 +56,7 @@ public final class BrokerStatusHandler implements RequestHandler {
       String version,
       Source source,
       Executor executor,
-      DistinctErrors errors) {
+      DeduplicatingErrorLog errors) {
     this.identity = identity;
     this.version = version;
     this.source = source;

@@ -21,7 +21,7 @@ public final class ClaimHandler implements RequestHandler {
       PartitionLookup partitions,
       Timer timer,
       RequestLimits limits,
-      DistinctErrors errors) {
+      DeduplicatingErrorLog errors) {
     gate = new GroupGate(metadata, partitions, limits);
     answers = new PartitionAnswers(timer, errors);
   }

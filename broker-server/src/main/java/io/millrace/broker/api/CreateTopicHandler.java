@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.CreateTopicRequest;
 
@@ -11,9 +11,10 @@ public final class CreateTopicHandler implements RequestHandler {
 
   private final MetadataService metadata;
   private final DiskSpace diskSpace;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public CreateTopicHandler(MetadataService metadata, DiskSpace diskSpace, DistinctErrors errors) {
+  public CreateTopicHandler(
+      MetadataService metadata, DiskSpace diskSpace, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.diskSpace = diskSpace;
     this.errors = errors;

@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.MetadataCommands;
 import io.millrace.broker.cluster.MetadataResults;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DecommissionResponse;
@@ -15,9 +15,9 @@ import io.millrace.protocol.message.ResponseContext;
 public final class DecommissionHandler implements RequestHandler {
 
   private final MetadataService metadata;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public DecommissionHandler(MetadataService metadata, DistinctErrors errors) {
+  public DecommissionHandler(MetadataService metadata, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.errors = errors;
   }
@@ -36,7 +36,7 @@ public final class DecommissionHandler implements RequestHandler {
           case DECOMMISSION_CANCEL -> MetadataCommands.setDraining(header.getBroker(), false);
           case DECOMMISSION_FORGET -> MetadataCommands.forgetBroker(header.getBroker());
           case UNRECOGNIZED ->
-              throw new RequestRefusedException(
+              throw new RequestRejectedException(
                   ErrorCode.MALFORMED_REQUEST,
                   "action " + header.getActionValue() + " is not known: upgrade the broker");
         };

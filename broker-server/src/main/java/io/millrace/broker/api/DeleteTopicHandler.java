@@ -8,9 +8,9 @@ import io.millrace.protocol.message.DeleteTopicRequest;
 public final class DeleteTopicHandler implements RequestHandler {
 
   private final MetadataService metadata;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public DeleteTopicHandler(MetadataService metadata, DistinctErrors errors) {
+  public DeleteTopicHandler(MetadataService metadata, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.errors = errors;
   }

@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
 import com.google.protobuf.Message;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
@@ -17,7 +17,7 @@ final class FutureAnswers {
       CompletableFuture<T> future,
       Function<T, Message> toMessage,
       Responder responder,
-      DistinctErrors errors,
+      DeduplicatingErrorLog errors,
       String what) {
     future.whenComplete(
         (value, failure) -> {
@@ -44,7 +44,7 @@ final class FutureAnswers {
   }
 
   private static void fail(
-      Throwable failure, Responder responder, DistinctErrors errors, String what) {
+      Throwable failure, Responder responder, DeduplicatingErrorLog errors, String what) {
     Throwable cause =
         failure instanceof CompletionException && failure.getCause() != null
             ? failure.getCause()

@@ -29,7 +29,7 @@ public final class GroupEraseHandler implements RequestHandler {
       Supplier<List<LeaderDirectory.Key>> leaderless,
       Timer timer,
       RequestLimits limits,
-      DistinctErrors errors) {
+      DeduplicatingErrorLog errors) {
     gate = new GroupGate(metadata, partitions, limits);
     answers = new PartitionAnswers(timer, errors);
     this.leaderless = leaderless;

@@ -4,12 +4,12 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.MetadataState;
-import io.millrace.broker.group.GroupNames;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionGroups;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import java.util.ArrayList;
@@ -30,9 +30,9 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
   /** Refuses a bad name, too many partitions, and groups before all brokers know them. */
   void check(String group, int partitionCount) {
     limits.checkPartitions(partitionCount);
-    String fault = GroupNames.fault(group);
+    String fault = GroupNames.validate(group);
     if (fault != null) {
-      throw new RequestRefusedException(ErrorCode.INVALID_GROUP_NAME, fault);
+      throw new RequestRejectedException(ErrorCode.INVALID_GROUP_NAME, fault);
     }
     checkFeatureLevel();
   }
@@ -40,7 +40,7 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
   void checkFeatureLevel() {
     int level = metadata.state().featureLevel();
     if (level < MetadataState.GROUPS_FEATURE_LEVEL) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.NOT_READY,
           "the cluster is at feature level "
               + level

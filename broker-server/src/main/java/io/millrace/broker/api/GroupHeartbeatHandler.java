@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.GroupRuntime;
 import io.millrace.broker.group.Heartbeat;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -24,7 +24,7 @@ public final class GroupHeartbeatHandler implements RequestHandler {
   @Override
   public void handle(RequestContext request, Responder responder) {
     GroupHeartbeatRequest header = request.header(GroupHeartbeatRequest.parser());
-    ErrorInfo refusal = Heartbeat.refusal(header);
+    ErrorInfo refusal = Heartbeat.validate(header);
     if (refusal != null) {
       responder.fail(ErrorCode.of(refusal.getCode()), refusal.getText());
       return;

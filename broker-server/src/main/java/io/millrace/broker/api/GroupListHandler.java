@@ -2,9 +2,10 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.GroupRuntime;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
@@ -25,7 +26,7 @@ public final class GroupListHandler implements RequestHandler {
   private final PartitionLookup partitions;
   private final GroupRetention retention;
   private final Executor readers;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   /**
    * @param readers runs what takes locks of logs
@@ -36,7 +37,7 @@ public final class GroupListHandler implements RequestHandler {
       MetadataService metadata,
       PartitionLookup partitions,
       Executor readers,
-      DistinctErrors errors) {
+      DeduplicatingErrorLog errors) {
     self = localBrokerId;
     this.groups = groups;
     this.partitions = partitions;

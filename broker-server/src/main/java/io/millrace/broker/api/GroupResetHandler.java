@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.GroupRuntime;
-import io.millrace.broker.group.GroupNames;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupResetRequest;
 
@@ -23,7 +23,7 @@ public final class GroupResetHandler implements RequestHandler {
   @Override
   public void handle(RequestContext request, Responder responder) {
     GroupResetRequest header = request.header(GroupResetRequest.parser());
-    String fault = GroupNames.fault(header.getGroup());
+    String fault = GroupNames.validate(header.getGroup());
     if (fault != null) {
       responder.fail(ErrorCode.INVALID_GROUP_NAME, fault);
       return;

@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;

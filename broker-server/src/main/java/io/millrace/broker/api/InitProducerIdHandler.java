@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.ProducerIds;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.InitProducerIdRequest;
 import io.millrace.protocol.message.InitProducerIdResponse;
@@ -12,9 +12,9 @@ public final class InitProducerIdHandler implements RequestHandler {
   private static final long NEW_ID = -1;
 
   private final ProducerIds ids;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public InitProducerIdHandler(ProducerIds ids, DistinctErrors errors) {
+  public InitProducerIdHandler(ProducerIds ids, DeduplicatingErrorLog errors) {
     this.ids = ids;
     this.errors = errors;
   }
@@ -28,8 +28,8 @@ public final class InitProducerIdHandler implements RequestHandler {
   public void handle(RequestContext request, Responder responder) {
     InitProducerIdRequest header = request.header(InitProducerIdRequest.parser());
     if (header.getProducerId() != NEW_ID) {
-      throw new RequestRefusedException(
-          ErrorCode.REFUSED,
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
           "producer id "
               + header.getProducerId()
               + " cannot be renewed by this version; ask with id -1 for a new one");

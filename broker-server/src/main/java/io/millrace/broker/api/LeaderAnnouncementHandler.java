@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LeaderAnnouncementResponse;
@@ -32,8 +32,8 @@ public final class LeaderAnnouncementHandler implements RequestHandler {
     LeaderAnnouncement announcement = request.header(LeaderAnnouncement.parser());
     int sender = request.connection().peerBrokerId();
     if (announcement.getBrokerId() != sender) {
-      throw new RequestRefusedException(
-          ErrorCode.REFUSED,
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
           "broker " + sender + " announces leaders of broker " + announcement.getBrokerId());
     }
     leaders.announced(announcement);

@@ -3,7 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ListOffsetsPartition;
@@ -24,10 +24,13 @@ public final class ListOffsetsHandler implements RequestHandler {
   private final PartitionLookup partitions;
   private final Executor readers;
   private final RequestLimits limits;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   public ListOffsetsHandler(
-      PartitionLookup partitions, Executor readers, RequestLimits limits, DistinctErrors errors) {
+      PartitionLookup partitions,
+      Executor readers,
+      RequestLimits limits,
+      DeduplicatingErrorLog errors) {
     this.partitions = partitions;
     this.readers = readers;
     this.limits = limits;

@@ -4,7 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
@@ -14,9 +14,9 @@ import io.netty.buffer.ByteBufUtil;
 public final class MetadataCommandHandler implements RequestHandler {
 
   private final MetadataService metadata;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public MetadataCommandHandler(MetadataService metadata, DistinctErrors errors) {
+  public MetadataCommandHandler(MetadataService metadata, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.errors = errors;
   }
@@ -42,8 +42,8 @@ public final class MetadataCommandHandler implements RequestHandler {
     int sender = request.connection().peerBrokerId();
     int named = brokerOf(command);
     if (named != 0 && named != sender) {
-      throw new RequestRefusedException(
-          ErrorCode.REFUSED,
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
           "broker " + sender + " sent " + command.getCommandCase() + " of broker " + named);
     }
     FutureAnswers.answer(

@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.MetadataRequest;
 import java.util.function.BooleanSupplier;

@@ -3,7 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.NetworkFaults.Flow;
 import io.millrace.broker.raft.transport.NetworkFaults.Link;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.NetworkFaultsRequest;
@@ -50,8 +50,8 @@ public final class NetworkFaultsHandler implements RequestHandler {
   public void handle(RequestContext request, Responder responder) {
     NetworkFaultsRequest header = request.header(NetworkFaultsRequest.parser());
     if (!allowed) {
-      throw new RequestRefusedException(
-          ErrorCode.REFUSED,
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
           "broker "
               + brokerId
               + " does not allow network faults, which are for tests and learning: start it with"
@@ -76,8 +76,8 @@ public final class NetworkFaultsHandler implements RequestHandler {
     for (PeerFaults peer : header.getFaultsList()) {
       int id = peer.getBrokerId();
       if (!isPeer.test(id)) {
-        throw new RequestRefusedException(
-            ErrorCode.REFUSED,
+        throw new RequestRejectedException(
+            ErrorCode.REJECTED,
             id == brokerId
                 ? "broker " + id + " has no network to itself"
                 : "broker "

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
@@ -31,7 +32,7 @@ public final class OffsetFetchHandler implements RequestHandler {
   private final GroupRetention retention;
   private final Supplier<List<LeaderDirectory.Key>> leaderless;
   private final Executor readers;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   /**
    * @param leaderless partitions of this broker whose leader it does not know
@@ -43,7 +44,7 @@ public final class OffsetFetchHandler implements RequestHandler {
       Supplier<List<LeaderDirectory.Key>> leaderless,
       Executor readers,
       RequestLimits limits,
-      DistinctErrors errors) {
+      DeduplicatingErrorLog errors) {
     gate = new GroupGate(metadata, partitions, limits);
     retention = new GroupRetention(metadata, partitions);
     this.leaderless = leaderless;

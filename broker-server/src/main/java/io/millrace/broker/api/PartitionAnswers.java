@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.netty.util.Timeout;
 import io.netty.util.Timer;
@@ -19,7 +19,7 @@ import java.util.function.Function;
  *
  * @param timer of all deadlines
  */
-record PartitionAnswers(Timer timer, DistinctErrors errors) {
+record PartitionAnswers(Timer timer, DeduplicatingErrorLog errors) {
 
   /**
    * @param context of the request; says how long it waits

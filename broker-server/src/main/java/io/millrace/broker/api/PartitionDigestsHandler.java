@@ -11,7 +11,8 @@ public final class PartitionDigestsHandler extends ReadingHandler {
 
   private final ReplicaSource source;
 
-  public PartitionDigestsHandler(ReplicaSource source, Executor executor, DistinctErrors errors) {
+  public PartitionDigestsHandler(
+      ReplicaSource source, Executor executor, DeduplicatingErrorLog errors) {
     super(executor, errors);
     this.source = source;
   }

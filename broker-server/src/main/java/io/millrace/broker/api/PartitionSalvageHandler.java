@@ -13,7 +13,7 @@ public final class PartitionSalvageHandler extends ReadingHandler {
 
   private final Refills refills;
 
-  public PartitionSalvageHandler(Refills refills, Executor executor, DistinctErrors errors) {
+  public PartitionSalvageHandler(Refills refills, Executor executor, DeduplicatingErrorLog errors) {
     super(executor, errors);
     this.refills = refills;
   }

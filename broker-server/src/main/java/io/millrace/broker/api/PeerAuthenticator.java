@@ -6,7 +6,7 @@ import io.millrace.protocol.message.PeerHelloRequest;
  * Decides whether a broker that has proven the cluster's secret may take part: the metadata group's
  * registry of brokers and incarnations.
  *
- * <p>Threads: event loops; must not block. Errors: {@link RequestRefusedException} with the code
+ * <p>Threads: event loops; must not block. Errors: {@link RequestRejectedException} with the code
  * and text to answer, for instance INCARNATION_MISMATCH naming both incarnations.
  */
 @FunctionalInterface

@@ -6,7 +6,7 @@ import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerTls;
 import io.millrace.broker.raft.transport.PeerTranscript;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerHelloResponse;
@@ -39,7 +39,7 @@ public final class PeerHelloHandler implements RequestHandler {
       version = ProtocolVersions.choose(hello.getMinVersion(), hello.getMaxVersion());
       check(hello);
       checkCertificate(hello, request.connection().certificateNames());
-    } catch (RequestRefusedException refused) {
+    } catch (RequestRejectedException refused) {
       responder.failAndClose(refused.code(), refused.getMessage());
       return;
     }
@@ -56,7 +56,7 @@ public final class PeerHelloHandler implements RequestHandler {
 
   private void check(PeerHelloRequest hello) {
     if (!hello.getClusterId().equals(identity.clusterId())) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.CLUSTER_MISMATCH,
           "broker "
               + hello.getBrokerId()
@@ -69,8 +69,8 @@ public final class PeerHelloHandler implements RequestHandler {
               + "; correct cluster.brokers");
     }
     if (hello.getBrokerId() == identity.id()) {
-      throw new RequestRefusedException(
-          ErrorCode.REFUSED,
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
           "two brokers say that they are broker "
               + identity.id()
               + ": incarnations "
@@ -80,12 +80,12 @@ public final class PeerHelloHandler implements RequestHandler {
               + "; give one of them another broker.id");
     }
     if (hello.getBrokerId() < 1) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
           "broker id " + hello.getBrokerId() + " is below the least value 1");
     }
     if (hello.getNonce().size() != ClusterSecret.BYTES) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
           "a nonce has " + ClusterSecret.BYTES + " bytes, this one " + hello.getNonce().size());
     }
@@ -116,7 +116,7 @@ public final class PeerHelloHandler implements RequestHandler {
     }
   }
 
-  private static RequestRefusedException unauthenticated(String text) {
-    return new RequestRefusedException(ErrorCode.UNAUTHENTICATED, text);
+  private static RequestRejectedException unauthenticated(String text) {
+    return new RequestRejectedException(ErrorCode.UNAUTHENTICATED, text);
   }
 }

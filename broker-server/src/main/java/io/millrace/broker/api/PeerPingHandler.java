@@ -29,6 +29,6 @@ public final class PeerPingHandler implements RequestHandler {
   public void handle(RequestContext request, Responder responder) {
     PeerPingRequest ping = request.header(PeerPingRequest.parser());
     listener.pinged(request.connection().peerBrokerId(), ping);
-    responder.none();
+    responder.noResponse();
   }
 }

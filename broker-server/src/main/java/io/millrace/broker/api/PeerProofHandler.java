@@ -3,7 +3,7 @@ package io.millrace.broker.api;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerTranscript;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerProofRequest;
@@ -20,10 +20,10 @@ public final class PeerProofHandler implements RequestHandler {
 
   private final PeerCredentials credentials;
   private final PeerAuthenticator authenticator;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   public PeerProofHandler(
-      PeerCredentials credentials, PeerAuthenticator authenticator, DistinctErrors errors) {
+      PeerCredentials credentials, PeerAuthenticator authenticator, DeduplicatingErrorLog errors) {
     this.credentials = credentials;
     this.authenticator = authenticator;
     this.errors = errors;
@@ -41,7 +41,7 @@ public final class PeerProofHandler implements RequestHandler {
     try {
       byte[] proof = request.header(PeerProofRequest.parser()).getProof().toByteArray();
       if (!challenge.isInitiatorProof(proof, credentials.secret())) {
-        throw new RequestRefusedException(
+        throw new RequestRejectedException(
             ErrorCode.UNAUTHENTICATED,
             "who came as broker "
                 + hello.getBrokerId()
@@ -49,7 +49,7 @@ public final class PeerProofHandler implements RequestHandler {
                 + " cluster.secret.file");
       }
       authenticator.check(hello, request.connection().remote());
-    } catch (RequestRefusedException refused) {
+    } catch (RequestRejectedException refused) {
       errors.recordEvent(
           // A stranger chooses the id, and could use up the kinds of errors that are logged.
           refused.code() == ErrorCode.UNAUTHENTICATED

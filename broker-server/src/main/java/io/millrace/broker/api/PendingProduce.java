@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.ResponseContext;

@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ProduceBatch;
@@ -32,14 +32,14 @@ public final class ProduceHandler implements RequestHandler {
   private final PartitionLookup partitions;
   private final Timer timer;
   private final RequestLimits limits;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   /**
    * @param timer of the deadlines
    * @param errors takes faults of single batches
    */
   public ProduceHandler(
-      PartitionLookup partitions, Timer timer, RequestLimits limits, DistinctErrors errors) {
+      PartitionLookup partitions, Timer timer, RequestLimits limits, DeduplicatingErrorLog errors) {
     this.partitions = partitions;
     this.timer = timer;
     this.limits = limits;

@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.FrameFormat;
 
 /** The range of protocol versions that this broker speaks, and how a handshake checks it. */
@@ -14,7 +14,7 @@ final class ProtocolVersions {
   /** The newest common version. */
   static int choose(int theirMin, int theirMax) {
     if (theirMin > theirMax || theirMin > MAX || theirMax < MIN) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.UNSUPPORTED_VERSION,
           "protocol versions "
               + theirMin

@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.io.IOException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
@@ -9,9 +9,9 @@ import java.util.concurrent.RejectedExecutionException;
 abstract class ReadingHandler implements RequestHandler {
 
   private final Executor executor;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  ReadingHandler(Executor executor, DistinctErrors errors) {
+  ReadingHandler(Executor executor, DeduplicatingErrorLog errors) {
     this.executor = executor;
     this.errors = errors;
   }

@@ -12,7 +12,7 @@ import io.millrace.broker.cluster.TargetPlanner;
 import io.millrace.broker.cluster.TopicEntry;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReassignAction;
@@ -27,9 +27,9 @@ import java.util.TreeMap;
 public final class ReassignHandler implements RequestHandler {
 
   private final MetadataService metadata;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public ReassignHandler(MetadataService metadata, DistinctErrors errors) {
+  public ReassignHandler(MetadataService metadata, DeduplicatingErrorLog errors) {
     this.metadata = metadata;
     this.errors = errors;
   }
@@ -44,7 +44,7 @@ public final class ReassignHandler implements RequestHandler {
     ReassignRequest header = request.header(ReassignRequest.parser());
     MetadataState state = metadata.state();
     if (header.getContext().getMetadataIndex() > state.index()) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.NOT_READY,
           "this broker knows the metadata up to index "
               + state.index()
@@ -77,19 +77,19 @@ public final class ReassignHandler implements RequestHandler {
 
   private static MetadataCommand targets(MetadataState state, Map<GroupKey, List<Integer>> moves) {
     if (moves.isEmpty()) {
-      throw new RequestRefusedException(ErrorCode.REFUSED, "the plan names no partition");
+      throw new RequestRejectedException(ErrorCode.REJECTED, "the plan names no partition");
     }
     try {
       return MetadataCommands.setTargets(state, moves);
     } catch (IllegalArgumentException e) {
-      throw new RequestRefusedException(ErrorCode.REFUSED, e.getMessage());
+      throw new RequestRejectedException(ErrorCode.REJECTED, e.getMessage());
     }
   }
 
   private static TopicEntry existing(MetadataState state, String name) {
     TopicEntry topic = state.topic(name);
     if (topic == null) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.UNKNOWN_TOPIC, "there is no topic " + name + "; see `topic list`");
     }
     return topic;
@@ -98,7 +98,7 @@ public final class ReassignHandler implements RequestHandler {
   private static GroupKey key(MetadataState state, PartitionMove move) {
     TopicEntry topic = existing(state, move.getTopic());
     if (topic.partition(move.getPartition()) == null) {
-      throw new RequestRefusedException(
+      throw new RequestRejectedException(
           ErrorCode.UNKNOWN_PARTITION,
           "topic "
               + topic.name()

@@ -7,9 +7,9 @@ import io.millrace.protocol.message.RebuildReplicaRequest;
 public final class RebuildReplicaHandler implements RequestHandler {
 
   private final ReplicaOperations operations;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public RebuildReplicaHandler(ReplicaOperations operations, DistinctErrors errors) {
+  public RebuildReplicaHandler(ReplicaOperations operations, DeduplicatingErrorLog errors) {
     this.operations = operations;
     this.errors = errors;
   }

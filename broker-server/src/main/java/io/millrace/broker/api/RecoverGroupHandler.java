@@ -7,9 +7,9 @@ import io.millrace.protocol.message.RecoverGroupRequest;
 public final class RecoverGroupHandler implements RequestHandler {
 
   private final ReplicaOperations operations;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
-  public RecoverGroupHandler(ReplicaOperations operations, DistinctErrors errors) {
+  public RecoverGroupHandler(ReplicaOperations operations, DeduplicatingErrorLog errors) {
     this.operations = operations;
     this.errors = errors;
   }

@@ -12,7 +12,8 @@ public final class ReplicaCheckpointHandler extends ReadingHandler {
 
   private final ReplicaSource source;
 
-  public ReplicaCheckpointHandler(ReplicaSource source, Executor executor, DistinctErrors errors) {
+  public ReplicaCheckpointHandler(
+      ReplicaSource source, Executor executor, DeduplicatingErrorLog errors) {
     super(executor, errors);
     this.source = source;
   }

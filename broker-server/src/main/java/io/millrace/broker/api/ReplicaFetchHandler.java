@@ -13,7 +13,8 @@ public final class ReplicaFetchHandler extends ReadingHandler {
 
   private final ReplicaSource source;
 
-  public ReplicaFetchHandler(ReplicaSource source, Executor executor, DistinctErrors errors) {
+  public ReplicaFetchHandler(
+      ReplicaSource source, Executor executor, DeduplicatingErrorLog errors) {
     super(executor, errors);
     this.source = source;
   }

@@ -8,7 +8,7 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * What an operator does to a replica by hand. Threads: any; nothing blocks. Futures fail with a
- * {@link io.millrace.protocol.error.MillraceException} when the request is refused.
+ * {@link io.millrace.common.MillraceException} when the request is refused.
  */
 public interface ReplicaOperations {
 

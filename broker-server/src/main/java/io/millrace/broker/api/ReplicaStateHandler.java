@@ -17,7 +17,10 @@ public final class ReplicaStateHandler extends ReadingHandler {
    * @param known groups that have a replica here, open or not
    */
   public ReplicaStateHandler(
-      ReplicaSource source, Predicate<String> known, Executor executor, DistinctErrors errors) {
+      ReplicaSource source,
+      Predicate<String> known,
+      Executor executor,
+      DeduplicatingErrorLog errors) {
     super(executor, errors);
     this.source = source;
     this.known = known;

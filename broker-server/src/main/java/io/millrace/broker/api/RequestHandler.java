@@ -10,7 +10,7 @@ import io.millrace.protocol.frame.ApiKind;
  * any thread.
  *
  * <p>Errors: an exception before the answer is answered with SERVER_ERROR; a header that cannot be
- * read with MALFORMED_REQUEST; a {@link RequestRefusedException} with its code. The connection
+ * read with MALFORMED_REQUEST; a {@link RequestRejectedException} with its code. The connection
  * lives on in all three cases.
  */
 public interface RequestHandler {

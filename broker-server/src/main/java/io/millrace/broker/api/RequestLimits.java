@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * Bounds on the counts inside one request, so that a small frame cannot ask for much work.
@@ -33,7 +33,7 @@ public record RequestLimits(int maxPartitions, int maxTopics) {
     }
   }
 
-  static RequestRefusedException malformed(String text) {
-    return new RequestRefusedException(ErrorCode.MALFORMED_REQUEST, text);
+  static RequestRejectedException malformed(String text) {
+    return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text);
   }
 }

@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
 import java.util.List;
 
@@ -16,7 +16,7 @@ public interface Responder {
   void respond(Message header);
 
   /** The request was one that has no answer. */
-  void none();
+  void noResponse();
 
   /** Takes over the payload. */
   void respond(Message header, ByteBuf payload);

@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.Balancer;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LeaderMover;
 import io.millrace.broker.partition.PartitionId;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TransferLeaderRequest;
@@ -16,12 +16,12 @@ public final class TransferLeaderHandler implements RequestHandler {
 
   private final int brokerId;
   private final LeaderMover transfers;
-  private final DistinctErrors errors;
+  private final DeduplicatingErrorLog errors;
 
   /**
    * @param transfers moves leaders of this broker
    */
-  public TransferLeaderHandler(int brokerId, LeaderMover transfers, DistinctErrors errors) {
+  public TransferLeaderHandler(int brokerId, LeaderMover transfers, DeduplicatingErrorLog errors) {
     this.brokerId = brokerId;
     this.transfers = transfers;
     this.errors = errors;
@@ -58,7 +58,7 @@ public final class TransferLeaderHandler implements RequestHandler {
         ? TransferLeaderResponse.getDefaultInstance()
         : TransferLeaderResponse.newBuilder()
             .setContext(
-                ResponseContext.newBuilder().setError(ErrorCode.REFUSED.toInfo(answer.reason())))
+                ResponseContext.newBuilder().setError(ErrorCode.REJECTED.toInfo(answer.reason())))
             .build();
   }
 }

@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntConsumer;
@@ -175,7 +175,7 @@ public final class BrokerRegistrar implements AutoCloseable {
 
   private static boolean isFinal(ErrorCode code) {
     return switch (code) {
-      case INCARNATION_MISMATCH, UNSUPPORTED_VERSION, REFUSED -> true;
+      case INCARNATION_MISMATCH, UNSUPPORTED_VERSION, REJECTED -> true;
       default -> false;
     };
   }

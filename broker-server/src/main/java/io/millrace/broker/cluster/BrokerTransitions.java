@@ -8,7 +8,7 @@ import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.SetDraining;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -26,7 +26,7 @@ final class BrokerTransitions {
       return MetadataTransitions.refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "broker id " + command.getId() + " must be at least 1, with an incarnation of 16 bytes");
     }
     UUID incarnation = Uuids.of(command.getIncarnation());
@@ -206,7 +206,7 @@ final class BrokerTransitions {
     BrokerEntry broker = state.broker(command.getBroker());
     if (broker == null) {
       return MetadataTransitions.refused(
-          state, index, ErrorCode.REFUSED, unknownText(command.getBroker()));
+          state, index, ErrorCode.REJECTED, unknownText(command.getBroker()));
     }
     if (command.getDraining()) {
       String reason = whyNotWithout(state, broker.id());
@@ -256,7 +256,7 @@ final class BrokerTransitions {
       return MetadataTransitions.refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "broker "
               + broker.id()
               + " is a part of this cluster: `broker decommission "
@@ -267,7 +267,7 @@ final class BrokerTransitions {
       return MetadataTransitions.refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "broker " + broker.id() + " still has replicas; see `broker decommission`");
     }
     return new Step(
@@ -322,7 +322,7 @@ final class BrokerTransitions {
       return MetadataTransitions.refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           key
               + " has no such replica on broker "
               + command.getSurvivor().getBroker()
@@ -333,7 +333,7 @@ final class BrokerTransitions {
       return MetadataTransitions.refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           key + " has got other replicas since that was decided: look at it again");
     }
     // The metadata group leads again before this can be committed, and is not to do it once more.

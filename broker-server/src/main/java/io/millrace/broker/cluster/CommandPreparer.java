@@ -8,7 +8,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.RegisterBroker;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.HashMap;
@@ -81,7 +81,7 @@ final class CommandPreparer {
           Prepared.propose(command);
       case FORGET_BROKER -> prepareForget(command);
       case UPDATE_GROUP, REMOVE_GROUP ->
-          Prepared.refuse(ErrorCode.REFUSED, "groups are changed by their coordinator alone");
+          Prepared.refuse(ErrorCode.REJECTED, "groups are changed by their coordinator alone");
       case COMMAND_NOT_SET ->
           // From a newer broker. It must not reach the log, where it would stop the replicas.
           Prepared.refuse(
@@ -117,7 +117,7 @@ final class CommandPreparer {
     int broker = command.getForgetBroker().getBroker();
     return group.memberBrokers().contains(broker)
         ? Prepared.refuse(
-            ErrorCode.REFUSED,
+            ErrorCode.REJECTED,
             "broker " + broker + " still votes in the metadata group; see `broker decommission`")
         : Prepared.propose(command);
   }
@@ -134,7 +134,7 @@ final class CommandPreparer {
   private Prepared prepareCreate(MetadataCommand command) {
     CreateTopic create = command.getCreateTopic();
     if (!Uuids.isUuid(create.getId())) {
-      return Prepared.refuse(ErrorCode.REFUSED, "a new topic needs an id of 16 bytes");
+      return Prepared.refuse(ErrorCode.REJECTED, "a new topic needs an id of 16 bytes");
     }
     Optional<Refusal> fault =
         TopicSettingsRules.checkName(create.getName())

@@ -4,12 +4,12 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.group.ClusterTopics;
-import io.millrace.broker.group.Coordinator;
 import io.millrace.broker.group.Effect;
+import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.group.Heartbeat;
-import io.millrace.broker.group.ProposalEnd;
-import io.millrace.broker.group.Ticket;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.broker.group.ProposalResult;
+import io.millrace.broker.group.RequestHandle;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
@@ -25,8 +25,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the {@link Coordinator} where this broker leads the metadata group: hands it events, puts
- * its entries into the log and gives its answers.
+ * Runs the {@link GroupCoordinator} where this broker leads the metadata group: hands it events,
+ * puts its entries into the log and gives its answers.
  *
  * <p>Owns: one thread, on which everything of the coordinator happens. It wakes for requests, for
  * changes of the metadata, and when time alone makes something due: a session ends, a long poll has
@@ -49,15 +49,15 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   static final long LEAST_PAUSE_MILLIS = 50;
 
   /** A request, and where its answer goes. */
-  private record Call(Consumer<Message> answer) implements Ticket {}
+  private record Call(Consumer<Message> answer) implements RequestHandle {}
 
   private interface Step {
-    List<Effect> run(Coordinator.View view, long nowMillis);
+    List<Effect> run(GroupCoordinator.View view, long nowMillis);
   }
 
   private final int self;
   private final MetadataGroup group;
-  private final Coordinator coordinator = new Coordinator();
+  private final GroupCoordinator coordinator = new GroupCoordinator();
   private final Scheduler scheduler;
   private final Runnable endThread;
   private final AtomicBoolean looking = new AtomicBoolean();
@@ -67,10 +67,10 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   // The coordinator's thread only.
   private Scheduler.Scheduled nextTick;
-  private long tickMillis = Coordinator.NEVER;
+  private long tickMillis = GroupCoordinator.NEVER;
   private long leadingTerm;
   private MetadataState seen;
-  private Coordinator.View view;
+  private GroupCoordinator.View view;
 
   public GroupRuntime(int localBrokerId, MetadataGroup group) {
     this(localBrokerId, group, new ThreadScheduler("groups-" + localBrokerId));
@@ -225,14 +225,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   private void tick() {
     nextTick = null;
-    tickMillis = Coordinator.NEVER;
+    tickMillis = GroupCoordinator.NEVER;
     look();
     if (leadingTerm != 0) {
       perform(coordinator.tick(view(), nowMillis()));
     }
   }
 
-  private Coordinator.View view() {
+  private GroupCoordinator.View view() {
     MetadataState state = group.state();
     if (state != seen) {
       List<ClusterTopics.Topic> topics = new ArrayList<>();
@@ -241,7 +241,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       }
       ClusterTopics now = ClusterTopics.of(topics);
       view =
-          new Coordinator.View(
+          new GroupCoordinator.View(
               state.groups(), view != null && view.topics().equals(now) ? view.topics() : now);
       seen = state;
     }
@@ -250,8 +250,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   private void perform(List<Effect> effects) {
     for (Effect effect : effects) {
-      if (effect instanceof Effect.Answer answer) {
-        give(((Call) answer.ticket()).answer, answer.response());
+      if (effect instanceof Effect.Respond answer) {
+        give(((Call) answer.handle()).answer, answer.response());
       } else if (effect instanceof Effect.ProposeUpdate update) {
         propose(
             update.group(), MetadataCommand.newBuilder().setUpdateGroup(update.command()).build());
@@ -281,7 +281,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     long term = leadingTerm;
     if (group.state().featureLevel() < MetadataState.GROUPS_FEATURE_LEVEL) {
       // Brokers that do not know the entry would stop.
-      ProposalEnd early = ProposalEnd.failed(ErrorCode.NOT_READY.toInfo("feature level too low"));
+      ProposalResult early =
+          ProposalResult.failed(ErrorCode.NOT_READY.toInfo("feature level too low"));
       execute(() -> proposalEnded(term, name, early));
       return;
     }
@@ -289,37 +290,37 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
         .propose(command, term)
         .whenComplete(
             (outcome, failure) -> {
-              ProposalEnd end =
+              ProposalResult end =
                   failure != null
-                      ? ProposalEnd.failed(
+                      ? ProposalResult.failed(
                           ErrorCode.OUTCOME_UNKNOWN.toInfo("the entry failed: " + failure))
                       : end(outcome);
               execute(() -> proposalEnded(term, name, end));
             });
   }
 
-  private static ProposalEnd end(ProposalOutcome outcome) {
+  private static ProposalResult end(ProposalOutcome outcome) {
     if (outcome instanceof ProposalOutcome.Failed failed) {
       ErrorCode code =
           failed.failure().certainlyNotAppended() ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN;
-      return ProposalEnd.failed(
+      return ProposalResult.failed(
           code.toInfo("the entry of the group failed: " + failed.failure().reason()));
     }
     MetadataResult result = ((ProposalOutcome.Applied) outcome).result();
     ErrorCode code = MetadataResults.code(result);
     if (code == ErrorCode.NONE) {
-      return ProposalEnd.applied(result.getIndex());
+      return ProposalResult.applied(result.getIndex());
     }
-    return code == ErrorCode.REFUSED
-        ? ProposalEnd.outdated()
-        : ProposalEnd.failed(MetadataResults.errorInfo(result));
+    return code == ErrorCode.REJECTED
+        ? ProposalResult.outdated()
+        : ProposalResult.failed(MetadataResults.errorInfo(result));
   }
 
-  private void proposalEnded(long term, String name, ProposalEnd end) {
+  private void proposalEnded(long term, String name, ProposalResult end) {
     look();
     // Of an older term: the sessions that waited for it are gone, and their successors propose.
     if (term == leadingTerm) {
-      perform(coordinator.proposalEnded(view(), name, end, nowMillis()));
+      perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
     }
   }
 
@@ -355,7 +356,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   /** An earlier tick stays: it does what is due by then, and finds out what comes next. */
   private void tickAt(long dueMillis) {
-    if (dueMillis == Coordinator.NEVER) {
+    if (dueMillis == GroupCoordinator.NEVER) {
       cancelTick();
       return;
     }
@@ -372,7 +373,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     if (nextTick != null) {
       nextTick.cancel();
       nextTick = null;
-      tickMillis = Coordinator.NEVER;
+      tickMillis = GroupCoordinator.NEVER;
     }
   }
 

@@ -1,10 +1,10 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.MetadataState.Step;
-import io.millrace.broker.group.GroupEntry;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.group.message.RemoveGroup;
 import io.millrace.broker.group.message.UpdateGroup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /** What commands about consumer groups do to a {@link MetadataState}. */
 final class GroupTransitions {
@@ -12,8 +12,8 @@ final class GroupTransitions {
   private GroupTransitions() {}
 
   static Step update(MetadataState state, long index, UpdateGroup command) {
-    GroupEntry present = state.groups().get(command.getGroup());
-    GroupEntry next = GroupEntry.apply(present, index, command);
+    ConsumerGroupEntry present = state.groups().get(command.getGroup());
+    ConsumerGroupEntry next = ConsumerGroupEntry.apply(present, index, command);
     return next == null
         ? outdated(state, index, command.getGroup(), command.getExpectedEpoch(), present)
         : new Step(
@@ -22,7 +22,7 @@ final class GroupTransitions {
   }
 
   static Step remove(MetadataState state, long index, RemoveGroup command) {
-    GroupEntry present = state.groups().get(command.getGroup());
+    ConsumerGroupEntry present = state.groups().get(command.getGroup());
     if (command.getExpectedEpoch() != (present == null ? 0 : present.epoch())) {
       return outdated(state, index, command.getGroup(), command.getExpectedEpoch(), present);
     }
@@ -32,11 +32,11 @@ final class GroupTransitions {
   }
 
   private static Step outdated(
-      MetadataState state, long index, String group, long expected, GroupEntry present) {
+      MetadataState state, long index, String group, long expected, ConsumerGroupEntry present) {
     return MetadataTransitions.refused(
         state,
         index,
-        ErrorCode.REFUSED,
+        ErrorCode.REJECTED,
         "group "
             + group
             + " is at epoch "

@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;

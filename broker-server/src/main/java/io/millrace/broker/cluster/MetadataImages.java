@@ -13,7 +13,7 @@ import io.millrace.broker.cluster.message.ReplicaImage;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.ReplicaPlace;
 import io.millrace.broker.cluster.message.TopicImage;
-import io.millrace.broker.group.GroupEntry;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import java.util.List;
 
 /** {@link MetadataState} to and from its image; every list is written in the order of its keys. */
@@ -69,7 +69,7 @@ final class MetadataImages {
               DeletedTopic topic = of(d);
               draft.deleted.put(topic.id(), topic);
             });
-    image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), GroupEntry.of(g)));
+    image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
     if (image.hasMetadataGroup()) {
       draft.metadataGroup = of(image.getMetadataGroup());
     }

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 
 /** Builds and reads {@link MetadataResult}s. */

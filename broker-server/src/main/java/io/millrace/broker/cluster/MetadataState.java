@@ -3,7 +3,7 @@ package io.millrace.broker.cluster;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.group.GroupEntry;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -51,7 +51,7 @@ public final class MetadataState {
   private final NavigableMap<String, TopicEntry> topics;
   private final Map<UUID, String> namesById;
   private final NavigableMap<UUID, DeletedTopic> deleted;
-  private final NavigableMap<String, GroupEntry> groups;
+  private final NavigableMap<String, ConsumerGroupEntry> groups;
   private final PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
@@ -68,7 +68,7 @@ public final class MetadataState {
     NavigableMap<String, TopicEntry> topics = new TreeMap<>();
     Map<UUID, String> namesById = new HashMap<>();
     NavigableMap<UUID, DeletedTopic> deleted = new TreeMap<>();
-    NavigableMap<String, GroupEntry> groups = new TreeMap<>();
+    NavigableMap<String, ConsumerGroupEntry> groups = new TreeMap<>();
     PartitionEntry metadataGroup;
     List<AcceptedLoss> losses = new ArrayList<>();
 
@@ -136,7 +136,7 @@ public final class MetadataState {
     draft.topics = new TreeMap<>((SortedMap<String, TopicEntry>) topics);
     draft.namesById = new HashMap<>(namesById);
     draft.deleted = new TreeMap<>((SortedMap<UUID, DeletedTopic>) deleted);
-    draft.groups = new TreeMap<>((SortedMap<String, GroupEntry>) groups);
+    draft.groups = new TreeMap<>((SortedMap<String, ConsumerGroupEntry>) groups);
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
     change.accept(draft);
@@ -204,7 +204,7 @@ public final class MetadataState {
   }
 
   /** Consumer groups by name, without what partitions know of them. */
-  public NavigableMap<String, GroupEntry> groups() {
+  public NavigableMap<String, ConsumerGroupEntry> groups() {
     return groups;
   }
 

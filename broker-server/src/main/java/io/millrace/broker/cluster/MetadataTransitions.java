@@ -11,7 +11,7 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -69,7 +69,8 @@ final class MetadataTransitions {
 
   private static Step createTopic(MetadataState state, long index, CreateTopic command) {
     if (command.getName().isEmpty() || !Uuids.isUuid(command.getId())) {
-      return refused(state, index, ErrorCode.REFUSED, "a topic needs a name and an id of 16 bytes");
+      return refused(
+          state, index, ErrorCode.REJECTED, "a topic needs a name and an id of 16 bytes");
     }
     UUID id = Uuids.of(command.getId());
     MetadataResult done =
@@ -82,7 +83,10 @@ final class MetadataTransitions {
     }
     if (state.topic(id) != null || state.deleted(id) != null) {
       return refused(
-          state, index, ErrorCode.REFUSED, "topic id " + id + " was used before: choose a new one");
+          state,
+          index,
+          ErrorCode.REJECTED,
+          "topic id " + id + " was used before: choose a new one");
     }
     List<PartitionEntry> partitions = new ArrayList<>(command.getAssignmentsCount());
     for (PartitionAssignment assignment : command.getAssignmentsList()) {
@@ -97,7 +101,7 @@ final class MetadataTransitions {
       return refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "topic "
               + command.getName()
               + " has "
@@ -229,7 +233,7 @@ final class MetadataTransitions {
       return refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "cannot give " + count + " producer ids from " + state.nextProducerId() + " on");
     }
     return new Step(
@@ -247,7 +251,7 @@ final class MetadataTransitions {
       return refused(
           state,
           index,
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           "feature level "
               + level
               + " is below the present "
@@ -259,7 +263,7 @@ final class MetadataTransitions {
         return refused(
             state,
             index,
-            ErrorCode.REFUSED,
+            ErrorCode.REJECTED,
             "broker "
                 + broker.id()
                 + " (version "

@@ -2,8 +2,8 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;

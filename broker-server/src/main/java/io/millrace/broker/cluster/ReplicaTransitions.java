@@ -8,7 +8,7 @@ import io.millrace.broker.cluster.message.ReplicasAccepted;
 import io.millrace.broker.cluster.message.ReplicasLost;
 import io.millrace.broker.cluster.message.ReplicasRemoved;
 import io.millrace.broker.cluster.message.ReplicasStarted;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;

@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetTargets;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -85,17 +85,17 @@ final class TargetTransitions {
           || !Uuids.isUuid(replica.getIncarnation())
           || !broker.incarnation().equals(Uuids.of(replica.getIncarnation()))) {
         throw new Refused(
-            ErrorCode.REFUSED,
+            ErrorCode.REJECTED,
             "broker "
                 + replica.getBroker()
                 + " is not registered with the data directory that the plan names: plan again");
       }
       if (!seen.add(broker.id())) {
-        throw new Refused(ErrorCode.REFUSED, key + ": broker " + broker.id() + " is named twice");
+        throw new Refused(ErrorCode.REJECTED, key + ": broker " + broker.id() + " is named twice");
       }
       if (broker.draining() && !hasPlace(entry, broker)) {
         throw new Refused(
-            ErrorCode.REFUSED,
+            ErrorCode.REJECTED,
             "broker " + broker.id() + " is being decommissioned and takes no new replicas");
       }
       brokers.add(broker);
@@ -103,7 +103,7 @@ final class TargetTransitions {
     int wanted = key.isMetadata() ? oddOf(brokers.size()) : state.replicasOf(key);
     if (brokers.size() != wanted) {
       throw new Refused(
-          ErrorCode.REFUSED,
+          ErrorCode.REJECTED,
           key + ": " + brokers.size() + " brokers are named for " + wanted + " replicas");
     }
     return brokers;

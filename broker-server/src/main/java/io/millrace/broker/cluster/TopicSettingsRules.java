@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;

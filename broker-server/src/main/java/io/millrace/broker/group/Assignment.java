@@ -1,5 +1,8 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,7 +27,10 @@ record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pend
    * @param free no other member may hold the partition
    */
   static Assignment of(
-      GroupEntry entry, MemberEntry member, ClusterTopics topics, Predicate<GroupPartition> free) {
+      ConsumerGroupEntry entry,
+      MemberEntry member,
+      ClusterTopics topics,
+      Predicate<GroupPartition> free) {
     List<AssignedPartition> assigned = new ArrayList<>();
     List<AssignedPartition> pending = new ArrayList<>();
     long hash = HASH_START;
@@ -34,7 +40,7 @@ record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pend
       if (topic == null) {
         continue;
       }
-      AssignedPartition told =
+      AssignedPartition assignedPartition =
           AssignedPartition.newBuilder()
               .setTopicId(GroupPartition.bytes(partition.topicId()))
               .setTopic(topic.name())
@@ -42,14 +48,16 @@ record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pend
               .setClaimEpoch(each.getValue())
               .setFromStart(entry.startsAtBeginning(partition))
               .build();
-      boolean now = free.test(partition);
-      (now ? assigned : pending).add(told);
+      boolean available = free.test(partition);
+      (available ? assigned : pending).add(assignedPartition);
       hash = mix(hash, partition.topicId().getMostSignificantBits());
       hash = mix(hash, partition.topicId().getLeastSignificantBits());
       hash =
           mix(
               hash,
-              ((long) partition.partition() << 2) | (told.getFromStart() ? 2 : 0) | (now ? 1 : 0));
+              ((long) partition.partition() << 2)
+                  | (assignedPartition.getFromStart() ? 2 : 0)
+                  | (available ? 1 : 0));
       hash = mix(hash, each.getValue());
     }
     return new Assignment(assigned, pending, hash);

@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -39,50 +41,50 @@ enum Assignor {
    * What the assignment is made from.
    *
    * @param members in any order
-   * @param present who the partitions belong to now; to members that are gone too
+   * @param current who the partitions belong to now; to members that are gone too
    */
   record Input(
-      Collection<MemberEntry> members, ClusterTopics topics, Map<GroupPartition, String> present) {}
+      Collection<MemberEntry> members, ClusterTopics topics, Map<GroupPartition, String> current) {}
 
   /** Partitions of every member, by member id. */
   Map<String, NavigableSet<GroupPartition>> assign(Input input) {
-    Work work = new Work(input);
+    Builder builder = new Builder(input);
     switch (this) {
       case STICKY -> {
-        work.keep(input.present());
-        work.giveRest();
-        work.balance();
+        builder.keep(input.current());
+        builder.assignRemaining();
+        builder.balance();
       }
-      case RANGE -> work.giveRanges();
-      case UNIFORM -> work.giveRest();
+      case RANGE -> builder.assignRanges();
+      case UNIFORM -> builder.assignRemaining();
     }
-    return work.given;
+    return builder.assignment;
   }
 
-  private static final class Work {
-    final Map<String, NavigableSet<GroupPartition>> given = new TreeMap<>();
+  private static final class Builder {
+    final Map<String, NavigableSet<GroupPartition>> assignment = new TreeMap<>();
 
     /** Members that want a topic, in their order. */
-    private final Map<UUID, List<String>> takers = new HashMap<>();
+    private final Map<UUID, List<String>> subscribers = new HashMap<>();
 
     private final List<GroupPartition> partitions = new ArrayList<>();
     private final Map<GroupPartition, String> owners = new HashMap<>();
     private final Collection<ClusterTopics.Topic> topics;
 
-    Work(Input input) {
+    Builder(Input input) {
       List<MemberEntry> inOrder = new ArrayList<>(input.members());
       inOrder.sort(Comparator.comparing(MemberEntry::orderKey).thenComparing(MemberEntry::id));
-      inOrder.forEach(member -> given.put(member.id(), new TreeSet<>()));
+      inOrder.forEach(member -> assignment.put(member.id(), new TreeSet<>()));
       topics = input.topics().all();
       for (ClusterTopics.Topic topic : topics) {
-        List<String> wanting = new ArrayList<>();
+        List<String> subscribed = new ArrayList<>();
         for (MemberEntry member : inOrder) {
           if (member.subscription().covers(topic.name())) {
-            wanting.add(member.id());
+            subscribed.add(member.id());
           }
         }
-        if (!wanting.isEmpty()) {
-          takers.put(topic.id(), wanting);
+        if (!subscribed.isEmpty()) {
+          subscribers.put(topic.id(), subscribed);
           for (int p = 0; p < topic.partitions(); p++) {
             partitions.add(new GroupPartition(topic.id(), p));
           }
@@ -90,35 +92,35 @@ enum Assignor {
       }
     }
 
-    private void give(GroupPartition partition, String member) {
+    private void assign(GroupPartition partition, String member) {
       String before = owners.put(partition, member);
       if (before != null) {
-        given.get(before).remove(partition);
+        assignment.get(before).remove(partition);
       }
-      given.get(member).add(partition);
+      assignment.get(member).add(partition);
     }
 
-    void keep(Map<GroupPartition, String> present) {
+    void keep(Map<GroupPartition, String> current) {
       for (GroupPartition partition : partitions) {
-        String owner = present.get(partition);
-        if (owner != null && takers.get(partition.topicId()).contains(owner)) {
-          give(partition, owner);
+        String owner = current.get(partition);
+        if (owner != null && subscribers.get(partition.topicId()).contains(owner)) {
+          assign(partition, owner);
         }
       }
     }
 
-    void giveRest() {
+    void assignRemaining() {
       for (GroupPartition partition : partitions) {
         if (!owners.containsKey(partition)) {
-          give(partition, fewest(partition));
+          assign(partition, leastLoadedSubscriber(partition));
         }
       }
     }
 
-    private String fewest(GroupPartition partition) {
+    private String leastLoadedSubscriber(GroupPartition partition) {
       String best = null;
-      for (String member : takers.get(partition.topicId())) {
-        if (best == null || given.get(member).size() < given.get(best).size()) {
+      for (String member : subscribers.get(partition.topicId())) {
+        if (best == null || assignment.get(member).size() < assignment.get(best).size()) {
           best = member;
         }
       }
@@ -133,30 +135,30 @@ enum Assignor {
     void balance() {
       boolean moved = true;
       while (moved) {
-        List<String> mostFirst = new ArrayList<>(given.keySet());
-        mostFirst.sort(
-            Comparator.comparingInt((String m) -> given.get(m).size())
+        List<String> byLoadDescending = new ArrayList<>(assignment.keySet());
+        byLoadDescending.sort(
+            Comparator.comparingInt((String m) -> assignment.get(m).size())
                 .reversed()
                 .thenComparing(m -> m));
-        moved = mostFirst.stream().anyMatch(this::giveOneAway);
+        moved = byLoadDescending.stream().anyMatch(this::moveOnePartition);
       }
     }
 
     /** The last one that can go goes: whoever keeps few keeps the beginning of what it had. */
-    private boolean giveOneAway(String donor) {
-      for (GroupPartition partition : given.get(donor).descendingSet()) {
-        String taker = fewest(partition);
-        if (given.get(donor).size() - given.get(taker).size() >= 2) {
-          give(partition, taker);
+    private boolean moveOnePartition(String donor) {
+      for (GroupPartition partition : assignment.get(donor).descendingSet()) {
+        String recipient = leastLoadedSubscriber(partition);
+        if (assignment.get(donor).size() - assignment.get(recipient).size() >= 2) {
+          assign(partition, recipient);
           return true;
         }
       }
       return false;
     }
 
-    void giveRanges() {
+    void assignRanges() {
       for (ClusterTopics.Topic topic : topics) {
-        List<String> members = takers.get(topic.id());
+        List<String> members = subscribers.get(topic.id());
         if (members == null) {
           continue;
         }
@@ -166,7 +168,7 @@ enum Assignor {
         for (int i = 0; i < members.size(); i++) {
           int count = each + (i < more ? 1 : 0);
           for (int n = 0; n < count; n++) {
-            give(new GroupPartition(topic.id(), next++), members.get(i));
+            assign(new GroupPartition(topic.id(), next++), members.get(i));
           }
         }
       }

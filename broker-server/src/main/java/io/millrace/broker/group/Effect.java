@@ -8,9 +8,11 @@ import io.millrace.broker.group.message.UpdateGroup;
 public sealed interface Effect {
 
   /** The answer to a request; every ticket gets exactly one. */
-  record Answer(Ticket ticket, Message response) implements Effect {}
+  record Respond(RequestHandle handle, Message response) implements Effect {}
 
-  /** An entry for the metadata log; its end is told with {@link Coordinator#proposalEnded}. */
+  /**
+   * An entry for the metadata log; its end is told with {@link GroupCoordinator#onProposalResult}.
+   */
   record ProposeUpdate(String group, UpdateGroup command) implements Effect {}
 
   /** As {@link ProposeUpdate}. */

@@ -1,5 +1,8 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
@@ -11,7 +14,7 @@ final class GroupDescriber {
 
   private GroupDescriber() {}
 
-  static GroupPhase phase(GroupSession group, long nowMillis) {
+  static GroupPhase phase(ConsumerGroup group, long nowMillis) {
     if (group.entry().members().isEmpty()) {
       return GroupPhase.PHASE_EMPTY;
     }
@@ -23,8 +26,8 @@ final class GroupDescriber {
     return GroupPhase.PHASE_STABLE;
   }
 
-  static GroupDescribeResponse describe(GroupSession group, long nowMillis) {
-    GroupEntry entry = group.entry();
+  static GroupDescribeResponse describe(ConsumerGroup group, long nowMillis) {
+    ConsumerGroupEntry entry = group.entry();
     GroupDescribeResponse.Builder response =
         GroupDescribeResponse.newBuilder()
             .setGroup(group.name())
@@ -46,7 +49,7 @@ final class GroupDescriber {
     return response.build();
   }
 
-  private static GroupMemberInfo describe(GroupSession group, MemberEntry member, long nowMillis) {
+  private static GroupMemberInfo describe(ConsumerGroup group, MemberEntry member, long nowMillis) {
     MemberSession session = group.session(member.id());
     Assignment assignment = group.assignmentOf(member, nowMillis);
     GroupMemberInfo.Builder info =

@@ -1,6 +1,10 @@
 package io.millrace.broker.group;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HeartbeatKind;
@@ -17,7 +21,7 @@ import java.util.UUID;
  * One heartbeat, checked.
  *
  * @param held with the epochs of the claims
- * @param refused with the fences that refused a claim
+ * @param rejected with the fences that refused a claim
  * @param host where it came from
  */
 public record Heartbeat(
@@ -32,7 +36,7 @@ public record Heartbeat(
     int releaseMillis,
     long revision,
     NavigableMap<GroupPartition, Long> held,
-    Map<GroupPartition, Long> refused,
+    Map<GroupPartition, Long> rejected,
     List<MemberNote> notes,
     String clientId,
     String host) {
@@ -46,11 +50,11 @@ public record Heartbeat(
   static final int MAX_NOTE_CHARS = 256;
 
   /** A longer wait would let the session end while its holder waits as it was told to. */
-  private static final int WAITS_IN_A_SESSION = 3;
+  private static final int HEARTBEATS_PER_SESSION = 3;
 
   /** Why a heartbeat is refused; null = it is fine. */
-  public static ErrorInfo refusal(GroupHeartbeatRequest request) {
-    String name = GroupNames.fault(request.getGroup());
+  public static ErrorInfo validate(GroupHeartbeatRequest request) {
+    String name = GroupNames.validate(request.getGroup());
     if (name != null) {
       return ErrorCode.INVALID_GROUP_NAME.toInfo(name);
     }
@@ -93,10 +97,10 @@ public record Heartbeat(
       return ErrorCode.INVALID_SETTING.toInfo(
           "assignor is '" + request.getAssignor() + "'; it must be sticky, range or uniform");
     }
-    return sizeRefusal(request);
+    return validateSizes(request);
   }
 
-  private static ErrorInfo sizeRefusal(GroupHeartbeatRequest request) {
+  private static ErrorInfo validateSizes(GroupHeartbeatRequest request) {
     int topics = request.getTopicsCount() + request.getPatternsCount() + request.getExcludedCount();
     if (topics > MAX_TOPICS) {
       return malformed("subscription of " + topics + " names and patterns; at most " + MAX_TOPICS);
@@ -165,11 +169,11 @@ public record Heartbeat(
           new GroupPartition(GroupPartition.topicId(each.getTopicId()), each.getPartition()),
           each.getClaimEpoch());
     }
-    Map<GroupPartition, Long> refused = new TreeMap<>();
+    Map<GroupPartition, Long> rejected = new TreeMap<>();
     for (RefusedClaim each : request.getRefusedList()) {
       UUID topicId = GroupPartition.topicId(each.getTopicId());
       if (topicId != null) {
-        refused.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());
+        rejected.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());
       }
     }
     return new Heartbeat(
@@ -181,11 +185,11 @@ public record Heartbeat(
             request.getTopicsList(), request.getPatternsList(), request.getExcludedList()),
         Assignor.named(request.getAssignor()).wireName(),
         session,
-        Math.min(request.getMaxWaitMillis(), session / WAITS_IN_A_SESSION),
+        Math.min(request.getMaxWaitMillis(), session / HEARTBEATS_PER_SESSION),
         request.getReleaseTimeoutMillis(),
         request.getRevision(),
         held,
-        refused,
+        rejected,
         request.getNotesList(),
         request.getContext().getClientId(),
         host);
@@ -207,6 +211,6 @@ public record Heartbeat(
   }
 
   int heartbeatMillis() {
-    return sessionMillis / WAITS_IN_A_SESSION;
+    return sessionMillis / HEARTBEATS_PER_SESSION;
   }
 }

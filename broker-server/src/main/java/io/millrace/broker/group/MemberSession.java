@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.HashMap;
 import java.util.Map;
@@ -19,10 +21,10 @@ import java.util.function.LongSupplier;
 final class MemberSession {
 
   /** A heartbeat that waits for its answer. */
-  record Parked(Ticket ticket, long revision, long untilMillis) {}
+  record Parked(RequestHandle handle, long revision, long untilMillis) {}
 
   private Heartbeat last;
-  private long heardMillis;
+  private long lastHeartbeatMillis;
   private Map<GroupPartition, Long> held = new TreeMap<>();
   private final Map<GroupPartition, Long> offered = new TreeMap<>();
   private final Map<GroupPartition, Long> releasingSince = new HashMap<>();
@@ -30,13 +32,13 @@ final class MemberSession {
   /** Of the last answer; 0 = there was none. */
   private long revision;
 
-  private long answeredHash;
+  private long sentHash;
   private Parked parked;
 
   /** A member that this coordinator has let in: it holds what its heartbeat says. */
   static MemberSession joined(long nowMillis) {
     MemberSession session = new MemberSession();
-    session.heardMillis = nowMillis;
+    session.lastHeartbeatMillis = nowMillis;
     return session;
   }
 
@@ -49,17 +51,17 @@ final class MemberSession {
   }
 
   /** Takes a heartbeat. What it lists is all that is held once it took over the last answer. */
-  void hear(Heartbeat heartbeat, long nowMillis) {
+  void onHeartbeat(Heartbeat heartbeat, long nowMillis) {
     last = heartbeat;
-    heardMillis = nowMillis;
+    lastHeartbeatMillis = nowMillis;
     held = heartbeat.held();
     if (revision != 0 && heartbeat.revision() == revision) {
       offered.clear();
     }
   }
 
-  void park(Ticket ticket, long untilMillis) {
-    parked = new Parked(ticket, last.revision(), untilMillis);
+  void park(RequestHandle handle, long untilMillis) {
+    parked = new Parked(handle, last.revision(), untilMillis);
   }
 
   /** Null when none waits; it waits no more. */
@@ -72,7 +74,7 @@ final class MemberSession {
   boolean isDue(Assignment assignment, long nowMillis) {
     return parked != null
         && (parked.revision != revision
-            || answeredHash != assignment.hash()
+            || sentHash != assignment.hash()
             || !offered.isEmpty()
             || nowMillis >= parked.untilMillis);
   }
@@ -81,14 +83,14 @@ final class MemberSession {
    * When time alone next changes something: the parked heartbeat has waited long enough, or a
    * partition counts as released.
    *
-   * @param lookedMillis when that was looked at last: what was due by then is done
+   * @param lastAdvanceMillis when that was looked at last: what was due by then is done
    */
-  long dueMillis(MemberEntry entry, long lookedMillis) {
-    long due = parked == null ? Coordinator.NEVER : parked.untilMillis;
+  long dueMillis(MemberEntry entry, long lastAdvanceMillis) {
+    long due = parked == null ? GroupCoordinator.NEVER : parked.untilMillis;
     if (entry.releaseMillis() > 0) {
       for (long since : releasingSince.values()) {
         long released = since + entry.releaseMillis();
-        if (released > lookedMillis) {
+        if (released > lastAdvanceMillis) {
           due = Math.min(due, released);
         }
       }
@@ -107,21 +109,22 @@ final class MemberSession {
    *     one, or a heartbeat from before would seem to confirm what came in between
    * @return the revision of the answer
    */
-  long answered(Assignment assignment, LongSupplier next) {
-    if (revision == 0 || answeredHash != assignment.hash()) {
+  long onAssignmentSent(Assignment assignment, LongSupplier next) {
+    if (revision == 0 || sentHash != assignment.hash()) {
       revision = next.getAsLong();
-      answeredHash = assignment.hash();
+      sentHash = assignment.hash();
     }
-    for (AssignedPartition told : assignment.assigned()) {
+    for (AssignedPartition assigned : assignment.assigned()) {
       offered.put(
-          new GroupPartition(GroupPartition.topicId(told.getTopicId()), told.getPartition()),
-          told.getClaimEpoch());
+          new GroupPartition(
+              GroupPartition.topicId(assigned.getTopicId()), assigned.getPartition()),
+          assigned.getClaimEpoch());
     }
     return revision;
   }
 
   /** Notes since when the member releases what is not its target any more. */
-  void noteReleasing(MemberEntry entry, long nowMillis) {
+  void trackRevocations(MemberEntry entry, long nowMillis) {
     Map<GroupPartition, Long> releasing = mayHold();
     releasing.keySet().removeAll(entry.target().keySet());
     releasingSince.keySet().retainAll(releasing.keySet());
@@ -129,7 +132,7 @@ final class MemberSession {
   }
 
   /** With the epochs of the claims; without what it takes too long to release. */
-  Map<GroupPartition, Long> holdings(MemberEntry entry, long nowMillis) {
+  Map<GroupPartition, Long> ownedPartitions(MemberEntry entry, long nowMillis) {
     Map<GroupPartition, Long> all = mayHold();
     if (entry.releaseMillis() > 0) {
       all.keySet()
@@ -159,10 +162,10 @@ final class MemberSession {
 
   /** When the session of a member that is silent from now on ends. */
   long expiryMillis(MemberEntry entry) {
-    return heardMillis + entry.sessionMillis();
+    return lastHeartbeatMillis + entry.sessionMillis();
   }
 
   long silentMillis(long nowMillis) {
-    return nowMillis - heardMillis;
+    return nowMillis - lastHeartbeatMillis;
   }
 }

@@ -1,6 +1,9 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -28,10 +31,12 @@ final class MemberSessions {
    * The sessions of those that are members no more end, with an answer to who waits.
    *
    * @param entry null = the group is not in the log
-   * @param stranger what a member is answered that is none, given its last heartbeat, or null
+   * @param nonMemberError what a member is answered that is none, given its last heartbeat, or null
    */
   void removeOthers(
-      GroupEntry entry, BiFunction<String, Heartbeat, Message> stranger, List<Effect> out) {
+      ConsumerGroupEntry entry,
+      BiFunction<String, Heartbeat, Message> nonMemberError,
+      List<Effect> out) {
     sessions
         .entrySet()
         .removeIf(
@@ -43,38 +48,38 @@ final class MemberSessions {
               MemberSession.Parked parked = each.getValue().takeParked();
               if (parked != null) {
                 out.add(
-                    new Effect.Answer(
-                        parked.ticket(), stranger.apply(member, each.getValue().last())));
+                    new Effect.Respond(
+                        parked.handle(), nonMemberError.apply(member, each.getValue().last())));
               }
               return true;
             });
   }
 
   /** Members without a session get one: those that joined here, or at an earlier coordinator. */
-  void addNew(GroupEntry entry, Joiners joining, long nowMillis) {
+  void addNew(ConsumerGroupEntry entry, PendingJoins joining, long nowMillis) {
     for (MemberEntry member : entry.members().values()) {
       if (sessions.containsKey(member.id())) {
         continue;
       }
-      Joiners.Waiting waiting = joining.remove(member.id());
+      PendingJoins.Waiting waiting = joining.remove(member.id());
       if (waiting == null) {
         sessions.put(member.id(), MemberSession.inherited(member, nowMillis));
       } else {
         MemberSession session = MemberSession.joined(nowMillis);
-        session.hear(waiting.heartbeat(), nowMillis);
-        session.park(waiting.ticket(), nowMillis + waiting.heartbeat().waitMillis());
+        session.onHeartbeat(waiting.heartbeat(), nowMillis);
+        session.park(waiting.handle(), nowMillis + waiting.heartbeat().waitMillis());
         sessions.put(member.id(), session);
       }
     }
   }
 
   /** Who may hold what now. */
-  Map<GroupPartition, Set<String>> holders(GroupEntry entry, long nowMillis) {
+  Map<GroupPartition, Set<String>> holders(ConsumerGroupEntry entry, long nowMillis) {
     Map<GroupPartition, Set<String>> holders = new HashMap<>();
     for (MemberEntry member : entry.members().values()) {
       MemberSession session = sessions.get(member.id());
-      session.noteReleasing(member, nowMillis);
-      for (GroupPartition held : session.holdings(member, nowMillis).keySet()) {
+      session.trackRevocations(member, nowMillis);
+      for (GroupPartition held : session.ownedPartitions(member, nowMillis).keySet()) {
         holders.computeIfAbsent(held, p -> new HashSet<>(2)).add(member.id());
       }
     }
@@ -82,14 +87,14 @@ final class MemberSessions {
   }
 
   /** Of all heartbeats that wait for an answer; they wait no more. */
-  List<Ticket> takeParked() {
-    List<Ticket> tickets = new ArrayList<>();
+  List<RequestHandle> takeParked() {
+    List<RequestHandle> handles = new ArrayList<>();
     for (MemberSession session : sessions.values()) {
       MemberSession.Parked parked = session.takeParked();
       if (parked != null) {
-        tickets.add(parked.ticket());
+        handles.add(parked.handle());
       }
     }
-    return tickets;
+    return handles;
   }
 }

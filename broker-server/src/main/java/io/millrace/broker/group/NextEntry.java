@@ -1,5 +1,9 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.Subscription;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.EnumMap;
@@ -23,28 +27,28 @@ final class NextEntry {
   private static final long EPOCH_OF_THE_ENTRY = 0;
 
   /**
-   * @param present null = no such group yet
+   * @param current null = no such group yet
    * @param members as they shall be from now on; those that stay with their present target
    * @param successors static members: id of the old life, and of the new one
-   * @param holdings what each member may hold now, with the epochs of the claims
-   * @param refused claims of the present targets that a fence above them refused, by member
+   * @param ownedPartitions what each member may hold now, with the epochs of the claims
+   * @param rejected claims of the present targets that a fence above them refused, by member
    */
   record Input(
       String name,
-      GroupEntry present,
+      ConsumerGroupEntry current,
       Collection<MemberEntry> members,
       Map<String, String> successors,
-      Map<String, Map<GroupPartition, Long>> holdings,
-      Map<String, Map<GroupPartition, Long>> refused,
+      Map<String, Map<GroupPartition, Long>> ownedPartitions,
+      Map<String, Map<GroupPartition, Long>> rejected,
       ClusterTopics topics) {}
 
   private NextEntry() {}
 
-  static GroupEntry of(Input input) {
+  static ConsumerGroupEntry of(Input input) {
     Assignor assignor = assignor(input);
     Map<GroupPartition, String> owners = new HashMap<>();
-    if (input.present != null) {
-      for (MemberEntry member : input.present.members().values()) {
+    if (input.current != null) {
+      for (MemberEntry member : input.current.members().values()) {
         String owner = input.successors.getOrDefault(member.id(), member.id());
         member.target().keySet().forEach(partition -> owners.put(partition, owner));
       }
@@ -58,11 +62,11 @@ final class NextEntry {
         target.put(partition, epoch(input, member.id(), partition));
       }
       NavigableMap<GroupPartition, Long> releasing =
-          new TreeMap<>(input.holdings.getOrDefault(member.id(), Map.of()));
+          new TreeMap<>(input.ownedPartitions.getOrDefault(member.id(), Map.of()));
       releasing.keySet().removeAll(target.keySet());
       members.put(member.id(), member.with(target, releasing));
     }
-    return new GroupEntry(
+    return new ConsumerGroupEntry(
         input.name,
         EPOCH_OF_THE_ENTRY,
         assignor.wireName(),
@@ -72,12 +76,12 @@ final class NextEntry {
   }
 
   private static long epoch(Input input, String member, GroupPartition partition) {
-    MemberEntry before = input.present == null ? null : input.present.members().get(member);
+    MemberEntry before = input.current == null ? null : input.current.members().get(member);
     Long given = before == null ? null : before.target().get(partition);
     if (given == null) {
       return EPOCH_OF_THE_ENTRY;
     }
-    Long fence = input.refused.getOrDefault(member, Map.of()).get(partition);
+    Long fence = input.rejected.getOrDefault(member, Map.of()).get(partition);
     return fence != null && fence >= given ? EPOCH_OF_THE_ENTRY : given;
   }
 
@@ -102,10 +106,10 @@ final class NextEntry {
   private static NavigableMap<UUID, Integer> topics(Input input) {
     NavigableMap<UUID, Integer> topics = new TreeMap<>();
     for (ClusterTopics.Topic topic : input.topics.all()) {
-      Integer known = input.present == null ? null : input.present.topics().get(topic.id());
+      Integer known = input.current == null ? null : input.current.topics().get(topic.id());
       if (known != null) {
         topics.put(topic.id(), known);
-      } else if (input.present != null && input.present.covers(topic.name())) {
+      } else if (input.current != null && input.current.covers(topic.name())) {
         topics.put(topic.id(), 0);
       } else if (input.members.stream().anyMatch(m -> m.subscription().covers(topic.name()))) {
         topics.put(topic.id(), topic.partitions());
@@ -116,7 +120,7 @@ final class NextEntry {
 
   private static List<Subscription> subscriptions(Input input) {
     if (input.members.isEmpty()) {
-      return input.present == null ? List.of() : input.present.subscriptions();
+      return input.current == null ? List.of() : input.current.subscriptions();
     }
     LinkedHashSet<Subscription> distinct = new LinkedHashSet<>();
     new TreeMap<>(byId(input.members)).values().forEach(m -> distinct.add(m.subscription()));
@@ -130,17 +134,17 @@ final class NextEntry {
   }
 
   /** True if the entry says something new: what members still hold alone needs no entry. */
-  static boolean differs(GroupEntry present, GroupEntry next) {
-    if (present == null) {
+  static boolean differs(ConsumerGroupEntry current, ConsumerGroupEntry next) {
+    if (current == null) {
       return true;
     }
-    return !present.assignor().equals(next.assignor())
-        || !present.topics().equals(next.topics())
-        || !present.subscriptions().equals(next.subscriptions())
-        || !withoutReleasing(present).equals(withoutReleasing(next));
+    return !current.assignor().equals(next.assignor())
+        || !current.topics().equals(next.topics())
+        || !current.subscriptions().equals(next.subscriptions())
+        || !withoutReleasing(current).equals(withoutReleasing(next));
   }
 
-  private static Map<String, MemberEntry> withoutReleasing(GroupEntry entry) {
+  private static Map<String, MemberEntry> withoutReleasing(ConsumerGroupEntry entry) {
     Map<String, MemberEntry> members = new HashMap<>();
     entry
         .members()

@@ -20,7 +20,7 @@ public enum CloseReason {
   /** The TLS handshake failed, or what was said inside TLS was no TLS. */
   TLS,
   /** HELLO, PEER_HELLO or PEER_PROOF was refused for another reason. */
-  REFUSED,
+  REJECTED,
   /** More connections than max.connections. */
   TOO_MANY_CONNECTIONS,
   /** No handshake in time. */

@@ -47,7 +47,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private final NetworkBudget outBudget;
   private final EventLoopGroup peerLoops;
   private final ResponseWriter writer;
-  private final Progress received = new Progress();
+  private final StallDetector received = new StallDetector();
   private final String remote;
   private final NetworkFaults faults;
   private final boolean overLimit;
@@ -58,7 +58,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private volatile boolean closing;
   private volatile int pauseReasons;
   private volatile boolean receiving;
-  private volatile int unanswered;
+  private volatile int inFlightRequests;
   private Set<Runnable> closeActions = new HashSet<>();
   private PeerTranscript challenge;
 
@@ -166,14 +166,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     synchronized (this) {
       if (closeActions != null) {
         closeActions.add(action);
-        return () -> forget(action);
+        return () -> removeCloseAction(action);
       }
     }
     action.run();
     return () -> {};
   }
 
-  private synchronized void forget(Runnable action) {
+  private synchronized void removeCloseAction(Runnable action) {
     if (closeActions != null) {
       closeActions.remove(action);
     }
@@ -216,27 +216,27 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   /** A request goes to its handler. Peers bound their own windows and are not counted. */
   void requestStarted() {
     received.begin(System.nanoTime());
-    unanswered++;
-    if (role != Role.PEER && unanswered >= config.requestsPerConnection()) {
+    inFlightRequests++;
+    if (role != Role.PEER && inFlightRequests >= config.requestsPerConnection()) {
       pause(REQUESTS);
     }
   }
 
   /** A client has a request unanswered, or an answer that it has not taken; any thread. */
-  boolean owesClient() {
-    return role != Role.PEER && (unanswered > 0 || writer.pendingBytes() > 0);
+  boolean hasPendingClientWork() {
+    return role != Role.PEER && (inFlightRequests > 0 || writer.pendingBytes() > 0);
   }
 
   /** Requests without an answer; any thread. */
-  int unanswered() {
-    return unanswered;
+  int inFlightRequests() {
+    return inFlightRequests;
   }
 
   /** Any thread. Takes over the response; a commanded fault can swallow it. */
-  void send(Outgoing response) {
+  void send(OutboundResponse response) {
     if (role == Role.PEER && faults.losesTo(peerBrokerId)) {
       response.discard();
-      runOnEventLoop(this::answered);
+      runOnEventLoop(this::responseSent);
       return;
     }
     writer.send(response);
@@ -246,14 +246,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   /** A request has no answer; any thread. */
-  void noAnswer() {
-    runOnEventLoop(this::answered);
+  void completeWithoutResponse() {
+    runOnEventLoop(this::responseSent);
   }
 
   @Override
-  public void answered() {
-    unanswered--;
-    if (unanswered <= config.requestsPerConnection() * 3 / 4) {
+  public void responseSent() {
+    inFlightRequests--;
+    if (inFlightRequests <= config.requestsPerConnection() * 3 / 4) {
       resume(REQUESTS);
     }
   }
@@ -294,8 +294,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   @Override
   public void pendingChanged() {
     long pending = writer.pendingBytes();
-    boolean broker = outBudget.isOver();
-    if (pending >= config.outBytesPerConnection() || broker && pending > 0) {
+    boolean overBudget = outBudget.isOver();
+    if (pending >= config.outBytesPerConnection() || overBudget && pending > 0) {
       pause(OUTPUT);
     } else if (pending <= config.outBytesPerConnection() / 2) {
       resume(OUTPUT);
@@ -313,14 +313,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   // ------------------------------------------------------------------------------------ its end
 
   /** After each read: whether half a frame is waiting for its rest. */
-  void received(int bytes, boolean halfAFrame) {
+  void received(int bytes, boolean partialFrame) {
     long now = System.nanoTime();
     if (receiving) {
-      received.moved(bytes, now);
+      received.transferred(bytes, now);
     } else {
       received.begin(now);
     }
-    receiving = halfAFrame;
+    receiving = partialFrame;
   }
 
   /** Called about once a second by another thread; closes what is overdue. */
@@ -332,9 +332,9 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     if (!role.isAdmitted()
         && nowNanos - openedNanos > TimeUnit.MILLISECONDS.toNanos(config.handshakeMillis())) {
       close(CloseReason.HANDSHAKE_TIMEOUT);
-    } else if (receiving && !isPaused() && received.behindNanos(nowNanos) > stallNanos) {
+    } else if (receiving && !isPaused() && received.lagNanos(nowNanos) > stallNanos) {
       close(CloseReason.STALLED_REQUEST);
-    } else if (writer.pendingBytes() > 0 && writer.behindNanos(nowNanos) > stallNanos) {
+    } else if (writer.pendingBytes() > 0 && writer.lagNanos(nowNanos) > stallNanos) {
       close(CloseReason.STALLED_RESPONSE);
     }
   }
@@ -345,7 +345,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   /** Sends a last response and closes; nothing that arrives from now on is looked at. */
-  void closeAfter(Outgoing response) {
+  void closeAfter(OutboundResponse response) {
     closing = true;
     send(response);
     runOnEventLoop(

@@ -3,7 +3,7 @@ package io.millrace.broker.net;
 import com.google.protobuf.Message;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.netty.buffer.ByteBuf;
@@ -20,7 +20,7 @@ final class NettyResponder implements Responder {
   private final NettyConnection connection;
   private final ApiKind kind;
   private final int correlation;
-  private final AtomicBoolean answered = new AtomicBoolean();
+  private final AtomicBoolean responded = new AtomicBoolean();
 
   NettyResponder(NettyConnection connection, ApiKind kind, int correlation) {
     this.connection = connection;
@@ -28,8 +28,8 @@ final class NettyResponder implements Responder {
     this.correlation = correlation;
   }
 
-  boolean isAnswered() {
-    return answered.get();
+  boolean hasResponded() {
+    return responded.get();
   }
 
   @Override
@@ -57,13 +57,13 @@ final class NettyResponder implements Responder {
     try {
       head =
           Frames.encodePrefix(
-              allocator(), kind, true, correlation, header, Outgoing.bytesOf(slices));
+              allocator(), kind, true, correlation, header, OutboundResponse.bytesOf(slices));
     } catch (RuntimeException | Error fault) {
       release.run();
       cannotEncode(fault);
       return;
     }
-    connection.send(Outgoing.of(head, slices, release));
+    connection.send(OutboundResponse.of(head, slices, release));
   }
 
   /** The caller has answered and is not to blame; the client gets the fault. */
@@ -81,9 +81,9 @@ final class NettyResponder implements Responder {
   }
 
   @Override
-  public void none() {
+  public void noResponse() {
     claim(null, null);
-    connection.noAnswer();
+    connection.completeWithoutResponse();
   }
 
   @Override
@@ -97,12 +97,12 @@ final class NettyResponder implements Responder {
     failAndClose(
         code,
         text,
-        code == ErrorCode.UNAUTHENTICATED ? CloseReason.UNAUTHENTICATED : CloseReason.REFUSED);
+        code == ErrorCode.UNAUTHENTICATED ? CloseReason.UNAUTHENTICATED : CloseReason.REJECTED);
   }
 
   void failAndClose(ErrorCode code, String text, CloseReason reason) {
     claim(null, null);
-    connection.closeAfter(Outgoing.lastOne(error(code, text), reason));
+    connection.closeAfter(OutboundResponse.thenClose(error(code, text), reason));
   }
 
   private ByteBuf error(ErrorCode code, String text) {
@@ -110,11 +110,11 @@ final class NettyResponder implements Responder {
   }
 
   private void send(ByteBuf frame) {
-    connection.send(Outgoing.of(frame));
+    connection.send(OutboundResponse.of(frame));
   }
 
   private void claim(ByteBuf payloadOrNull, Runnable releaseOrNull) {
-    if (!answered.compareAndSet(false, true)) {
+    if (!responded.compareAndSet(false, true)) {
       if (payloadOrNull != null) {
         payloadOrNull.release();
       }

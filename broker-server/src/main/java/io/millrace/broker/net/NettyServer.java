@@ -1,6 +1,6 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.PeerFaultHandler;
 import io.millrace.broker.raft.transport.PeerTls;
@@ -65,7 +65,7 @@ public final class NettyServer implements AutoCloseable {
   private static final int SURPLUS_CONNECTIONS = 64;
 
   private final NetworkConfig config;
-  private final Handlers handlers;
+  private final Routes handlers;
   private final NetworkCounters counters;
   private final NetworkFaults faults;
   private final PeerTls peerTls;
@@ -83,8 +83,7 @@ public final class NettyServer implements AutoCloseable {
   /**
    * @param name part of the names of the threads
    */
-  public NettyServer(
-      NetworkConfig config, Handlers handlers, NetworkCounters counters, String name) {
+  public NettyServer(NetworkConfig config, Routes handlers, NetworkCounters counters, String name) {
     this(config, handlers, counters, name, new NetworkFaults(), null);
   }
 
@@ -94,7 +93,7 @@ public final class NettyServer implements AutoCloseable {
    */
   public NettyServer(
       NetworkConfig config,
-      Handlers handlers,
+      Routes handlers,
       NetworkCounters counters,
       String name,
       NetworkFaults faults,
@@ -104,7 +103,7 @@ public final class NettyServer implements AutoCloseable {
 
   NettyServer(
       NetworkConfig config,
-      Handlers handlers,
+      Routes handlers,
       NetworkCounters counters,
       String name,
       NetworkFaults faults,
@@ -173,8 +172,8 @@ public final class NettyServer implements AutoCloseable {
   }
 
   /** Unanswered requests of all connections. */
-  public int unanswered() {
-    return connections.stream().mapToInt(NettyConnection::unanswered).sum();
+  public int inFlightRequests() {
+    return connections.stream().mapToInt(NettyConnection::inFlightRequests).sum();
   }
 
   /**
@@ -184,7 +183,7 @@ public final class NettyServer implements AutoCloseable {
   public boolean drain(long maxMillis) {
     beginShutdown();
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
-    while (connections.stream().anyMatch(NettyConnection::owesClient)) {
+    while (connections.stream().anyMatch(NettyConnection::hasPendingClientWork)) {
       if (System.nanoTime() - deadline >= 0) {
         return false;
       }
@@ -211,7 +210,7 @@ public final class NettyServer implements AutoCloseable {
     gauges.add(
         NetworkCounters.gauge("network.in.peer.bytes", peerInBudget.used(), peerInBudget.limit()));
     gauges.add(NetworkCounters.gauge(outBudget.name(), outBudget.used(), outBudget.limit()));
-    gauges.add(NetworkCounters.gauge("net.unanswered", unanswered(), 0));
+    gauges.add(NetworkCounters.gauge("net.unanswered", inFlightRequests(), 0));
     gauges.addAll(counters.gauges());
     return gauges;
   }

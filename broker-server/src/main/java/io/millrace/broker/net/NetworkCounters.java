@@ -1,6 +1,6 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.api.DistinctErrors;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.Gauge;
 import java.util.ArrayList;
@@ -18,9 +18,10 @@ public final class NetworkCounters {
   final LongAdder bytesOut = new LongAdder();
   final LongAdder fileBytesOut = new LongAdder();
   final LongAdder unknownApi = new LongAdder();
-  final LongAdder refusedRequests = new LongAdder();
+  final LongAdder rejectedRequests = new LongAdder();
   final LongAdder pauses = new LongAdder();
-  final DistinctErrors errors = new DistinctErrors(LoggerFactory.getLogger(NettyServer.class));
+  final DeduplicatingErrorLog errors =
+      new DeduplicatingErrorLog(LoggerFactory.getLogger(NettyServer.class));
 
   private final Map<ApiKind, LongAdder> requests = new EnumMap<>(ApiKind.class);
   private final Map<CloseReason, LongAdder> closed = new EnumMap<>(CloseReason.class);
@@ -77,7 +78,7 @@ public final class NetworkCounters {
     add(gauges, "net.bytes.out", bytesOut);
     add(gauges, "net.bytes.out.files", fileBytesOut);
     add(gauges, "net.requests.unknown", unknownApi);
-    add(gauges, "net.requests.refused", refusedRequests);
+    add(gauges, "net.requests.refused", rejectedRequests);
     add(gauges, "net.pauses", pauses);
     gauges.add(gauge("net.errors", errors.total(), 0));
     requests.forEach((kind, count) -> add(gauges, "net.requests." + kind.name(), count));

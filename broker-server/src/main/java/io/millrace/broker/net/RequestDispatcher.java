@@ -1,11 +1,11 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection.Role;
-import io.millrace.broker.api.Handlers;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
-import io.millrace.broker.api.RequestRefusedException;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Routes;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;
@@ -34,13 +34,13 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private static final int MAX_REASON_CHARS = 120;
 
   private final NettyConnection connection;
-  private final Handlers handlers;
+  private final Routes handlers;
   private final NetworkCounters counters;
   private final BooleanSupplier shuttingDown;
 
   RequestDispatcher(
       NettyConnection connection,
-      Handlers handlers,
+      Routes handlers,
       NetworkCounters counters,
       BooleanSupplier shuttingDown) {
     this.connection = connection;
@@ -75,7 +75,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     RequestHandler handler = kind == null ? null : handlers.find(kind);
     if (handler == null) {
       counters.unknownApi.increment();
-      answerError(
+      sendError(
           frame,
           ErrorCode.UNKNOWN_API,
           "request kind " + frame.kindCode() + " is not known to this broker");
@@ -94,17 +94,17 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     Role role = connection.role();
     if (kind == ApiKind.PEER_HELLO) {
       return role == Role.NEW
-          || refuse(responder, "PEER_HELLO must be the first request of a connection");
+          || reject(responder, "PEER_HELLO must be the first request of a connection");
     }
     if (kind == ApiKind.PEER_PROOF) {
       return role == Role.CHALLENGED
-          || refuse(responder, "PEER_PROOF must be the second request, behind a PEER_HELLO");
+          || reject(responder, "PEER_PROOF must be the second request, behind a PEER_HELLO");
     }
     if (role == Role.CHALLENGED) {
-      return refuse(responder, kind + " came before PEER_PROOF; prove first who you are");
+      return reject(responder, kind + " came before PEER_PROOF; prove first who you are");
     }
     if (kind.code() > FIRST_PEER_CODE && role != Role.PEER) {
-      return refuse(
+      return reject(
           responder,
           kind
               + " is a request between brokers; "
@@ -114,7 +114,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     if (kind == ApiKind.HELLO) {
       if (role == Role.NEW && connection.isOverLimit()) {
         responder.failAndClose(
-            ErrorCode.REFUSED,
+            ErrorCode.REJECTED,
             "this broker has all the connections that max.connections allows; close some, or raise"
                 + " it",
             CloseReason.TOO_MANY_CONNECTIONS);
@@ -123,17 +123,17 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       return true;
     }
     if (role == Role.NEW) {
-      return refuse(responder, kind + " came before HELLO; say HELLO first");
+      return reject(responder, kind + " came before HELLO; say HELLO first");
     }
     if (role == Role.CLIENT && shuttingDown.getAsBoolean()) {
-      counters.refusedRequests.increment();
+      counters.rejectedRequests.increment();
       responder.fail(ErrorCode.SHUTTING_DOWN, "this broker stops; ask another one");
       return false;
     }
     return true;
   }
 
-  private static boolean refuse(NettyResponder responder, String text) {
+  private static boolean reject(NettyResponder responder, String text) {
     responder.failAndClose(ErrorCode.UNAUTHENTICATED, text);
     return false;
   }
@@ -141,11 +141,11 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private void call(RequestHandler handler, RequestContext request, NettyResponder responder) {
     try {
       handler.handle(request, responder);
-    } catch (RequestRefusedException refused) {
-      failUnlessAnswered(responder, refused.code(), refused.getMessage(), refused);
+    } catch (RequestRejectedException rejected) {
+      failUnlessResponded(responder, rejected.code(), rejected.getMessage(), rejected);
     } catch (MalformedFrameException malformed) {
-      if (connection.role().isAdmitted() || responder.isAnswered()) {
-        failUnlessAnswered(responder, malformed.code(), malformed.getMessage(), malformed);
+      if (connection.role().isAdmitted() || responder.hasResponded()) {
+        failUnlessResponded(responder, malformed.code(), malformed.getMessage(), malformed);
       } else {
         // A stranger gets no second try.
         responder.failAndClose(
@@ -153,26 +153,26 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       }
     } catch (RuntimeException | Error fault) {
       counters.errors.record("handler of " + request.kind(), fault);
-      if (!responder.isAnswered()) {
+      if (!responder.hasResponded()) {
         responder.fail(ErrorCode.SERVER_ERROR, request.kind() + " failed: " + fault);
       }
     }
   }
 
-  private void failUnlessAnswered(
+  private void failUnlessResponded(
       NettyResponder responder, ErrorCode code, String text, RuntimeException cause) {
-    counters.refusedRequests.increment();
-    if (responder.isAnswered()) {
+    counters.rejectedRequests.increment();
+    if (responder.hasResponded()) {
       counters.errors.record("a request that was refused after its answer", cause);
     } else {
       responder.fail(code, text);
     }
   }
 
-  private void answerError(Frame frame, ErrorCode code, String text) {
+  private void sendError(Frame frame, ErrorCode code, String text) {
     connection.requestStarted();
     connection.send(
-        Outgoing.of(
+        OutboundResponse.of(
             Frames.errorResponse(
                 connection.channel().alloc(), frame.kindCode(), frame.correlation(), code, text)));
   }
@@ -180,7 +180,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private void closeAfterError(
       int kindCode, int correlation, ErrorCode code, String text, CloseReason reason) {
     connection.closeAfter(
-        Outgoing.lastOne(
+        OutboundResponse.thenClose(
             Frames.errorResponse(connection.channel().alloc(), kindCode, correlation, code, text),
             reason));
   }

@@ -34,7 +34,7 @@ final class ResponseWriter {
   /** What the writer tells its connection, on the event loop. */
   interface Listener {
     /** A response went to the channel; its request is answered. */
-    void answered();
+    void responseSent();
 
     /** The pending bytes changed. */
     void pendingChanged();
@@ -50,10 +50,10 @@ final class ResponseWriter {
   private final NetworkBudget budget;
   private final NetworkCounters counters;
   private final Listener listener;
-  private final Queue<Outgoing> queue = new ConcurrentLinkedQueue<>();
+  private final Queue<OutboundResponse> queue = new ConcurrentLinkedQueue<>();
   private final AtomicBoolean scheduled = new AtomicBoolean();
   private final AtomicLong pendingBytes = new AtomicLong();
-  private final Progress taken = new Progress();
+  private final StallDetector stallDetector = new StallDetector();
   private boolean held;
 
   ResponseWriter(
@@ -65,10 +65,10 @@ final class ResponseWriter {
   }
 
   /** Takes over the response. */
-  void send(Outgoing response) {
+  void send(OutboundResponse response) {
     budget.charge(response.bytes());
     if (pendingBytes.get() == 0) {
-      taken.begin(System.nanoTime());
+      stallDetector.begin(System.nanoTime());
     }
     pendingBytes.addAndGet(response.bytes());
     queue.add(response);
@@ -81,8 +81,8 @@ final class ResponseWriter {
   }
 
   /** How late the socket is with what it has to take; meaningless when that is nothing. */
-  long behindNanos(long nowNanos) {
-    return taken.behindNanos(nowNanos);
+  long lagNanos(long nowNanos) {
+    return stallDetector.lagNanos(nowNanos);
   }
 
   /** Keeps responses back until {@link #resume}. */
@@ -124,9 +124,9 @@ final class ResponseWriter {
       return;
     }
     boolean wrote = false;
-    for (Outgoing next = queue.poll(); next != null; next = queue.poll()) {
+    for (OutboundResponse next = queue.poll(); next != null; next = queue.poll()) {
       write(next);
-      listener.answered();
+      listener.responseSent();
       wrote = true;
     }
     if (wrote) {
@@ -135,9 +135,9 @@ final class ResponseWriter {
     listener.pendingChanged();
   }
 
-  private void write(Outgoing response) {
+  private void write(OutboundResponse response) {
     ChannelFuture last = channel.write(response.head());
-    long sliceBytes = Outgoing.bytesOf(response.slices());
+    long sliceBytes = OutboundResponse.bytesOf(response.slices());
     if (sliceBytes > 0) {
       try {
         last = canTransfer(response, sliceBytes) ? transfer(response) : copy(response, sliceBytes);
@@ -150,7 +150,7 @@ final class ResponseWriter {
     last.addListener(written -> finished(response, written.cause()));
   }
 
-  private boolean canTransfer(Outgoing response, long sliceBytes) {
+  private boolean canTransfer(OutboundResponse response, long sliceBytes) {
     // TLS encrypts bytes in memory; it cannot take them from a file.
     if (sliceBytes <= COPY_BYTES || channel.pipeline().get(SslHandler.class) != null) {
       return false;
@@ -165,7 +165,7 @@ final class ResponseWriter {
     return true;
   }
 
-  private ChannelFuture transfer(Outgoing response) {
+  private ChannelFuture transfer(OutboundResponse response) {
     ChannelFuture last = null;
     for (FetchSlice slice : response.slices()) {
       for (FileRegion region : slice.regions()) {
@@ -175,11 +175,11 @@ final class ResponseWriter {
                     region.file(), region.position(), region.length(), this::transferred));
       }
     }
-    counters.fileBytesOut.add(Outgoing.bytesOf(response.slices()));
+    counters.fileBytesOut.add(OutboundResponse.bytesOf(response.slices()));
     return last;
   }
 
-  private ChannelFuture copy(Outgoing response, long sliceBytes) throws IOException {
+  private ChannelFuture copy(OutboundResponse response, long sliceBytes) throws IOException {
     ByteBuf copy = channel.alloc().ioBuffer(Math.toIntExact(sliceBytes));
     try {
       for (FetchSlice slice : response.slices()) {
@@ -208,9 +208,9 @@ final class ResponseWriter {
     }
   }
 
-  private void finished(Outgoing response, Throwable failureOrNull) {
+  private void finished(OutboundResponse response, Throwable failureOrNull) {
     response.release().run();
-    settle(response);
+    releaseBudget(response);
     if (failureOrNull != null) {
       listener.writeFailed(failureOrNull);
       return;
@@ -224,19 +224,19 @@ final class ResponseWriter {
 
   private void discardAll() {
     scheduled.set(false);
-    for (Outgoing next = queue.poll(); next != null; next = queue.poll()) {
+    for (OutboundResponse next = queue.poll(); next != null; next = queue.poll()) {
       next.discard();
-      settle(next);
+      releaseBudget(next);
     }
   }
 
-  private void settle(Outgoing response) {
+  private void releaseBudget(OutboundResponse response) {
     pendingBytes.addAndGet(-response.bytes());
     budget.release(response.bytes());
-    taken.begin(System.nanoTime()); // The next one had to wait for this.
+    stallDetector.begin(System.nanoTime()); // The next one had to wait for this.
   }
 
   private void transferred(long bytes) {
-    taken.moved(bytes, System.nanoTime());
+    stallDetector.transferred(bytes, System.nanoTime());
   }
 }

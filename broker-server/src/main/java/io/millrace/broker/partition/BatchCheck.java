@@ -1,9 +1,9 @@
 package io.millrace.broker.partition;
 
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ProduceBatch;
 import java.nio.ByteBuffer;

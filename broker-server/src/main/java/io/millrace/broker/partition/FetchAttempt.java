@@ -3,7 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.partition.PartitionCounters.Counter;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;

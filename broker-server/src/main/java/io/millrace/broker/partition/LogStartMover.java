@@ -4,7 +4,7 @@ import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.transport.ClusterClock;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
 import io.millrace.protocol.message.ErrorInfo;

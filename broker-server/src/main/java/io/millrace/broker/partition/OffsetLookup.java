@@ -3,7 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsResult;

@@ -1,6 +1,6 @@
 package io.millrace.broker.partition;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.LinkedHashMap;

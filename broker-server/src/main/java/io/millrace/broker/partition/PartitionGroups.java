@@ -1,10 +1,10 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.group.GroupNames;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.GroupTable;
@@ -13,7 +13,7 @@ import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
 import io.millrace.broker.state.message.GroupCommand;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;
@@ -273,7 +273,7 @@ public final class PartitionGroups {
       return null;
     }
     if (table.size() >= MAX_GROUPS) {
-      return ErrorCode.REFUSED.toInfo(
+      return ErrorCode.REJECTED.toInfo(
           partition.id()
               + ": offsets of "
               + table.size()
@@ -282,7 +282,7 @@ public final class PartitionGroups {
               + "; delete groups that nobody uses");
     }
     return environment.groupBudget().isUsedUp()
-        ? ErrorCode.REFUSED.toInfo(
+        ? ErrorCode.REJECTED.toInfo(
             partition.id()
                 + ": the offsets of groups take "
                 + environment.groupBudget().usedBytes()

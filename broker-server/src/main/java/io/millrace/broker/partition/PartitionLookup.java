@@ -1,6 +1,6 @@
 package io.millrace.broker.partition;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import java.util.Collection;
 import java.util.List;

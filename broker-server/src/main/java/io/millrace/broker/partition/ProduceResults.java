@@ -2,7 +2,7 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.LeaderHint;

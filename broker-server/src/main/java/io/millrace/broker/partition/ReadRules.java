@@ -2,7 +2,7 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.OffsetRange;
 
 /**

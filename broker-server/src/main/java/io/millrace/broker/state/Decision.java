@@ -1,6 +1,6 @@
 package io.millrace.broker.state;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * What to do with a batch of an idempotent producer.

@@ -1,6 +1,6 @@
 package io.millrace.broker.state;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * What one group command did at its place in the log.

@@ -5,7 +5,7 @@ import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupImage;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;

@@ -1,7 +1,7 @@
 package io.millrace.broker.state;
 
 import io.millrace.broker.state.message.ProducerImage;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.List;
 
 /**

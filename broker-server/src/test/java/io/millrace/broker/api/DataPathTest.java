@@ -28,12 +28,12 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.SliceInspector;
 import io.millrace.broker.raft.transport.ClusterClock;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.Compression;
 import io.millrace.protocol.batch.RecordView;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsRequest;
@@ -136,13 +136,14 @@ class DataPathTest {
                 FetchLimits.defaults(),
                 counters,
                 SliceInspector.EVERY_HEADER));
-    DistinctErrors errors = new DistinctErrors(LoggerFactory.getLogger(DataPathTest.class));
+    DeduplicatingErrorLog errors =
+        new DeduplicatingErrorLog(LoggerFactory.getLogger(DataPathTest.class));
     RequestLimits limits = new RequestLimits(10, 10);
     NetworkConfig config = NetworkConfig.defaults(256 << 20);
     server =
         new NettyServer(
             config,
-            new Handlers(
+            new Routes(
                 List.of(
                     new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"),
                     new ProduceHandler(lookup, timer, limits, errors),
@@ -474,7 +475,7 @@ class DataPathTest {
     for (int i = 1; i < sent; i++) {
       client.read();
     }
-    await().until(() -> server.unanswered() == 0);
+    await().until(() -> server.inFlightRequests() == 0);
     assertThat(partition.committedEnd()).isBetween(3L, 5L);
   }
 

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.NetworkFaults.Flow;
 import io.millrace.broker.raft.transport.NetworkFaults.Link;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
@@ -88,7 +88,7 @@ class NetworkFaultsHandlerTest {
         new NetworkFaultsRequest[] {
           replace(CUT_TO_2), replace(), NetworkFaultsRequest.getDefaultInstance()
         }) {
-      assertRefused(false, request, ErrorCode.REFUSED, "faults.allowed=true");
+      assertRefused(false, request, ErrorCode.REJECTED, "faults.allowed=true");
     }
     assertThat(faults.inForce()).isEmpty();
   }
@@ -119,12 +119,12 @@ class NetworkFaultsHandlerTest {
     assertRefused(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(1).build()),
-        ErrorCode.REFUSED,
+        ErrorCode.REJECTED,
         "broker 1 has no network to itself");
     assertRefused(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(4).build()),
-        ErrorCode.REFUSED,
+        ErrorCode.REJECTED,
         "broker 1 has no network to broker 4, which it does not know");
     assertRefused(
         true,
@@ -138,7 +138,7 @@ class NetworkFaultsHandlerTest {
       boolean allowed, NetworkFaultsRequest request, ErrorCode code, String text) {
     assertThatThrownBy(() -> handle(allowed, request))
         .isInstanceOfSatisfying(
-            RequestRefusedException.class, refused -> assertThat(refused.code()).isEqualTo(code))
+            RequestRejectedException.class, refused -> assertThat(refused.code()).isEqualTo(code))
         .hasMessageContaining(text);
   }
 }

@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
 import java.util.List;
 
@@ -24,45 +24,45 @@ final class RecordingResponder implements Responder {
   volatile boolean silent;
 
   @Override
-  public synchronized void none() {
+  public synchronized void noResponse() {
     once();
     silent = true;
   }
 
   @Override
-  public synchronized void respond(Message answer) {
+  public synchronized void respond(Message response) {
     once();
-    header = answer;
+    header = response;
   }
 
   @Override
-  public synchronized void respond(Message answer, ByteBuf bytes) {
+  public synchronized void respond(Message response, ByteBuf bytes) {
     once();
-    header = answer;
+    header = response;
     payload = bytes;
   }
 
   @Override
-  public synchronized void respond(Message answer, List<FetchSlice> slices, Runnable release) {
+  public synchronized void respond(Message response, List<FetchSlice> slices, Runnable release) {
     once();
-    header = answer;
+    header = response;
     release.run();
   }
 
   @Override
-  public synchronized void fail(ErrorCode code, String why) {
+  public synchronized void fail(ErrorCode code, String message) {
     once();
     error = code;
-    text = why;
+    text = message;
   }
 
   @Override
-  public synchronized void failAndClose(ErrorCode code, String why) {
-    fail(code, why);
+  public synchronized void failAndClose(ErrorCode code, String message) {
+    fail(code, message);
     closed = true;
   }
 
-  boolean isAnswered() {
+  boolean hasResponded() {
     return header != null || error != null || silent;
   }
 }

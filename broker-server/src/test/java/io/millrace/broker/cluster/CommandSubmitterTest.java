@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.MetadataRequest;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -257,7 +257,7 @@ class CommandSubmitterTest {
     cluster.join(cluster.node(1).metadata.submit(MetadataCommands.setDraining(3, true), 1000));
     MetadataResult result =
         cluster.join(cluster.node(2).metadata.submit(MetadataCommands.forgetBroker(3), 1000));
-    assertError(result, ErrorCode.REFUSED, Outcome.NOT_DONE);
+    assertError(result, ErrorCode.REJECTED, Outcome.NOT_DONE);
     assertThat(result.getErrorText()).contains("broker 3 still votes");
     assertThat(cluster.node(1).metadata.describe(MetadataRequest.getDefaultInstance()))
         .satisfies(told -> assertThat(told.getBrokers(2).getMetadataVoter()).isTrue());

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.group.Heartbeat;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.TopicChanges;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
 import java.util.List;
 import java.util.UUID;
@@ -79,13 +79,13 @@ class MetadataStateTest {
     assertThat(MetadataResults.isDone(apply(MetadataCommands.setFeatureLevel(2)))).isTrue();
     assertThat(state.featureLevel()).isEqualTo(2);
     assertRefused(apply(Commands.register(4)), ErrorCode.UNSUPPORTED_VERSION, "level 1", "is at 2");
-    assertRefused(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REFUSED, "below");
+    assertRefused(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REJECTED, "below");
   }
 
   @Test
   void theFeatureLevelWaitsForTheOldestBroker() {
     assertRefused(
-        apply(MetadataCommands.setFeatureLevel(2)), ErrorCode.REFUSED, "broker 1", "upgrade");
+        apply(MetadataCommands.setFeatureLevel(2)), ErrorCode.REJECTED, "broker 1", "upgrade");
     assertThat(state.featureLevel()).isEqualTo(MetadataState.FIRST_FEATURE_LEVEL);
   }
 
@@ -131,9 +131,9 @@ class MetadataStateTest {
   @Test
   void aUsedTopicIdIsRefused() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
-    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REFUSED, "id");
+    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
     apply(Commands.delete("orders", FIRST));
-    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REFUSED, "id");
+    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
   }
 
   @Test
@@ -147,7 +147,7 @@ class MetadataStateTest {
         ErrorCode.NOT_READY,
         "partition 1",
         "1 brokers instead of 3");
-    assertRefused(apply(Commands.create("a", FIRST, List.of())), ErrorCode.REFUSED, "0");
+    assertRefused(apply(Commands.create("a", FIRST, List.of())), ErrorCode.REJECTED, "0");
     assertThat(state.topics()).isEmpty();
   }
 
@@ -259,20 +259,20 @@ class MetadataStateTest {
     assertThat(first.getProducerIds().getFirst()).isEqualTo(1);
     assertThat(first.getProducerIds().getCount()).isEqualTo(1000);
     assertThat(second.getProducerIds().getFirst()).isEqualTo(1001);
-    assertRefused(apply(MetadataCommands.allocateProducerIds(1, 0)), ErrorCode.REFUSED, "0");
+    assertRefused(apply(MetadataCommands.allocateProducerIds(1, 0)), ErrorCode.REJECTED, "0");
     assertThat(state.nextProducerId()).isEqualTo(2001);
   }
 
   @Test
   void malformedCommandsAreRefusedAlike() {
-    assertRefused(apply(Commands.register(0)), ErrorCode.REFUSED, "0");
+    assertRefused(apply(Commands.register(0)), ErrorCode.REJECTED, "0");
     MetadataCommand shortId =
         MetadataCommand.newBuilder()
             .setCreateTopic(
                 Commands.create("a", FIRST, List.of(1)).getCreateTopic().toBuilder()
                     .setId(ByteString.copyFrom(new byte[3])))
             .build();
-    assertRefused(apply(shortId), ErrorCode.REFUSED, "16 bytes");
+    assertRefused(apply(shortId), ErrorCode.REJECTED, "16 bytes");
   }
 
   @Test

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.cluster.ReplicaEntry.Place;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -122,14 +122,14 @@ class TargetTransitionsTest {
 
   @Test
   void targetsThatMakeNoSenseAreRefusedAsAWhole() {
-    assertThat(refusal(target(1, 2), ErrorCode.REFUSED))
+    assertThat(refusal(target(1, 2), ErrorCode.REJECTED))
         .contains("2 brokers are named for 3 replicas");
-    assertThat(refusal(target(1, 2, 2), ErrorCode.REFUSED)).contains("broker 2 is named twice");
+    assertThat(refusal(target(1, 2, 2), ErrorCode.REJECTED)).contains("broker 2 is named twice");
     MetadataCommand old = target(1, 2, 4);
     commit(register(4, new UUID(9, 9), true));
-    assertThat(refusal(old, ErrorCode.REFUSED)).contains("plan again");
+    assertThat(refusal(old, ErrorCode.REJECTED)).contains("plan again");
     commit(MetadataCommands.setDraining(5, true));
-    assertThat(refusal(target(1, 2, 5), ErrorCode.REFUSED)).contains("being decommissioned");
+    assertThat(refusal(target(1, 2, 5), ErrorCode.REJECTED)).contains("being decommissioned");
   }
 
   @Test
@@ -170,10 +170,10 @@ class TargetTransitionsTest {
 
   @Test
   void aBrokerIsForgottenWhenItHasNothing() {
-    assertThat(refusal(MetadataCommands.forgetBroker(5), ErrorCode.REFUSED))
+    assertThat(refusal(MetadataCommands.forgetBroker(5), ErrorCode.REJECTED))
         .contains("is a part of this cluster");
     commit(MetadataCommands.setDraining(3, true));
-    assertThat(refusal(MetadataCommands.forgetBroker(3), ErrorCode.REFUSED))
+    assertThat(refusal(MetadataCommands.forgetBroker(3), ErrorCode.REJECTED))
         .contains("still has replicas");
     commit(MetadataCommands.setDraining(5, true));
     commit(MetadataCommands.forgetBroker(5));
@@ -225,7 +225,7 @@ class TargetTransitionsTest {
         MetadataCommands.lossAccepted(KEY, new MemberName(2, 0), 8, 0, "two disks");
     commit(decided);
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 9L)));
-    assertThat(refusal(decided, ErrorCode.REFUSED)).contains("other replicas");
+    assertThat(refusal(decided, ErrorCode.REJECTED)).contains("other replicas");
     assertThat(orders().alone()).isNull();
   }
 

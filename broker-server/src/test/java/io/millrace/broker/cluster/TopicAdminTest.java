@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.CreateTopicRequest;

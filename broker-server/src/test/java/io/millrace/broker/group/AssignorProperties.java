@@ -2,6 +2,9 @@ package io.millrace.broker.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.Subscription;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -105,27 +108,27 @@ class AssignorProperties {
     for (int i = 0; i < before; i++) {
       old.add(member("m" + i, List.of("t0")));
     }
-    Map<GroupPartition, String> present =
+    Map<GroupPartition, String> current =
         owners(Assignor.STICKY.assign(new Assignor.Input(old, topics, Map.of())));
     List<MemberEntry> now = new ArrayList<>();
     for (int i = 0; i < after; i++) {
       now.add(member("m" + i, List.of("t0")));
     }
     Map<String, NavigableSet<GroupPartition>> given =
-        Assignor.STICKY.assign(new Assignor.Input(now, topics, present));
+        Assignor.STICKY.assign(new Assignor.Input(now, topics, current));
     int least = given.values().stream().mapToInt(NavigableSet::size).min().orElseThrow();
     int most = given.values().stream().mapToInt(NavigableSet::size).max().orElseThrow();
     assertThat(most - least).isLessThanOrEqualTo(1);
     Map<GroupPartition, String> owners = owners(given);
     long moved =
         owners.entrySet().stream()
-            .filter(e -> !e.getValue().equals(present.get(e.getKey())))
+            .filter(e -> !e.getValue().equals(current.get(e.getKey())))
             .count();
     // Those of members that are gone, or what new members need for an even share.
     long must = 0;
     if (after <= before) {
       must =
-          present.values().stream().filter(o -> Integer.parseInt(o.substring(1)) >= after).count();
+          current.values().stream().filter(o -> Integer.parseInt(o.substring(1)) >= after).count();
     } else {
       for (int i = before; i < after; i++) {
         must += given.get("m" + i).size();
@@ -140,15 +143,15 @@ class AssignorProperties {
       @ForAll List<@IntRange(min = 0, max = 9) Integer> owned) {
     ClusterTopics topics = topics(List.of(5, 3, 7));
     List<MemberEntry> members = members(wishes);
-    Map<GroupPartition, String> present = new HashMap<>();
+    Map<GroupPartition, String> current = new HashMap<>();
     int n = 0;
     for (ClusterTopics.Topic topic : topics.all()) {
       for (int p = 0; p < topic.partitions() && n < owned.size(); p++) {
-        present.put(new GroupPartition(topic.id(), p), "m" + owned.get(n++));
+        current.put(new GroupPartition(topic.id(), p), "m" + owned.get(n++));
       }
     }
     Map<String, NavigableSet<GroupPartition>> given =
-        Assignor.STICKY.assign(new Assignor.Input(members, topics, present));
+        Assignor.STICKY.assign(new Assignor.Input(members, topics, current));
     for (MemberEntry one : members) {
       for (MemberEntry other : members) {
         if (one.subscription().equals(other.subscription())) {

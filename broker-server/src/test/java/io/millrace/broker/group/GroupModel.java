@@ -1,13 +1,15 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.group.message.UpdateGroup;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.GroupTable;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -51,9 +53,9 @@ final class GroupModel {
   final List<String> problems = new ArrayList<>();
   private final List<ClusterTopics.Topic> topics = new ArrayList<>();
   private final Deque<Pending> proposals = new ArrayDeque<>();
-  private Map<String, GroupEntry> entries = new TreeMap<>();
-  private Coordinator coordinator = new Coordinator();
-  private Coordinator.View view;
+  private Map<String, ConsumerGroupEntry> entries = new TreeMap<>();
+  private GroupCoordinator coordinator = new GroupCoordinator();
+  private GroupCoordinator.View view;
   private long index = 1;
   private int life;
   private int born;
@@ -69,7 +71,7 @@ final class GroupModel {
   // ------------------------------------------------------------------------------------- metadata
 
   private void changed() {
-    view = new Coordinator.View(new TreeMap<>(entries), ClusterTopics.of(topics));
+    view = new GroupCoordinator.View(new TreeMap<>(entries), ClusterTopics.of(topics));
   }
 
   void addTopic(int count) {
@@ -83,14 +85,14 @@ final class GroupModel {
     perform(coordinator.changed(view, now));
   }
 
-  GroupEntry entry() {
+  ConsumerGroupEntry entry() {
     return entries.get(GROUP);
   }
 
   void perform(List<Effect> effects) {
     for (Effect effect : effects) {
-      if (effect instanceof Effect.Answer answer) {
-        ((ModelMember.Call) answer.ticket()).answered(answer.response());
+      if (effect instanceof Effect.Respond answer) {
+        ((ModelMember.Call) answer.handle()).answered(answer.response());
       } else if (effect instanceof Effect.ProposeUpdate update) {
         proposals.add(new Pending(update.group(), update.command()));
       }
@@ -104,20 +106,21 @@ final class GroupModel {
       return;
     }
     boolean lost = random.nextInt(10) == 0;
-    ProposalEnd end =
-        ProposalEnd.failed(ErrorCode.OUTCOME_UNKNOWN.toInfo("no answer of a majority"));
+    ProposalResult end =
+        ProposalResult.failed(ErrorCode.OUTCOME_UNKNOWN.toInfo("no answer of a majority"));
     if (!lost || random.nextBoolean()) {
       boolean tookEffect = append(next);
       if (!lost) {
-        end = tookEffect ? ProposalEnd.applied(index) : ProposalEnd.outdated();
+        end = tookEffect ? ProposalResult.applied(index) : ProposalResult.outdated();
       }
     }
-    perform(coordinator.proposalEnded(view, next.group, end, now));
+    perform(coordinator.onProposalResult(view, next.group, end, now));
   }
 
   private boolean append(Pending proposal) {
     index++;
-    GroupEntry entry = GroupEntry.apply(entries.get(proposal.group), index, proposal.update);
+    ConsumerGroupEntry entry =
+        ConsumerGroupEntry.apply(entries.get(proposal.group), index, proposal.update);
     if (entry != null) {
       entries.put(proposal.group, entry);
       changed();
@@ -138,7 +141,7 @@ final class GroupModel {
     }
     perform(coordinator.stopped());
     life++;
-    coordinator = new Coordinator();
+    coordinator = new GroupCoordinator();
     perform(coordinator.started(view, life + 1, now));
   }
 
@@ -174,11 +177,11 @@ final class GroupModel {
     }
   }
 
-  void heartbeat(GroupHeartbeatRequest request, Ticket ticket) {
-    if (Heartbeat.refusal(request) != null) {
-      throw new AssertionError(Heartbeat.refusal(request));
+  void heartbeat(GroupHeartbeatRequest request, RequestHandle handle) {
+    if (Heartbeat.validate(request) != null) {
+      throw new AssertionError(Heartbeat.validate(request));
     }
-    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here"), ticket, now));
+    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here"), handle, now));
   }
 
   int life() {

@@ -1,9 +1,10 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.client.internal.group.RealMembership;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
@@ -22,7 +23,7 @@ import java.util.TreeMap;
 final class ModelMember {
 
   /** A heartbeat on its way to the coordinator, there, or its answer on the way back. */
-  final class Call implements Ticket {
+  final class Call implements RequestHandle {
     final GroupHeartbeatRequest request;
     final long number;
     final int life;

@@ -2,7 +2,7 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
@@ -35,7 +35,7 @@ class GarbageTest {
 
   @BeforeEach
   void start() {
-    server = new NettyServer(config, new Handlers(List.of()), counters, "garbage");
+    server = new NettyServer(config, new Routes(List.of()), counters, "garbage");
     peerLoops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
   }
 

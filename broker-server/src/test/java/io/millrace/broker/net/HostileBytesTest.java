@@ -4,20 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.api.DistinctErrors;
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.HelloHandler;
 import io.millrace.broker.api.PeerHelloHandler;
 import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.RaftHandler;
 import io.millrace.broker.api.RequestHandler;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerRequests;
 import io.millrace.broker.raft.transport.PeerTranscript;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.PeerHelloRequest;
@@ -86,7 +86,8 @@ class HostileBytesTest {
             600_000,
             600_000);
     PeerCredentials credentials = new PeerCredentials(SECRET, null);
-    DistinctErrors errors = new DistinctErrors(LoggerFactory.getLogger(HostileBytesTest.class));
+    DeduplicatingErrorLog errors =
+        new DeduplicatingErrorLog(LoggerFactory.getLogger(HostileBytesTest.class));
     List<RequestHandler> handlers = new ArrayList<>();
     handlers.add(new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"));
     handlers.add(new PeerHelloHandler(SELF, credentials));
@@ -102,7 +103,7 @@ class HostileBytesTest {
     server =
         new NettyServer(
             config,
-            new Handlers(handlers),
+            new Routes(handlers),
             counters,
             "hostile",
             new NetworkFaults(),
@@ -225,7 +226,7 @@ class HostileBytesTest {
             }),
         attack(
             "a nonce of the wrong size",
-            CloseReason.REFUSED,
+            CloseReason.REJECTED,
             client ->
                 client.send(
                     ApiKind.PEER_HELLO,
@@ -234,7 +235,9 @@ class HostileBytesTest {
                         .setNonce(ByteString.copyFromUtf8("0"))
                         .build())),
         attack(
-            "another cluster", CloseReason.REFUSED, client -> client.peerHello("bank", 2, SECRET)));
+            "another cluster",
+            CloseReason.REJECTED,
+            client -> client.peerHello("bank", 2, SECRET)));
   }
 
   private static byte[] prefix(ApiKind kind, int length) {

@@ -4,15 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.api.DistinctErrors;
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.HelloHandler;
 import io.millrace.broker.api.PeerHelloHandler;
 import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
-import io.millrace.broker.api.RequestRefusedException;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.FetchSlice;
@@ -21,7 +21,7 @@ import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.NetworkFaults.Flow;
 import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.BrokerStatusRequest;
@@ -136,14 +136,14 @@ class NettyServerTest {
             credentials,
             (hello, remote) -> {
               if (hello.getBrokerId() == 9) {
-                throw new RequestRefusedException(
+                throw new RequestRejectedException(
                     ErrorCode.INCARNATION_MISMATCH, "broker 9 has another incarnation");
               }
             },
-            new DistinctErrors(LoggerFactory.getLogger(NettyServerTest.class))));
+            new DeduplicatingErrorLog(LoggerFactory.getLogger(NettyServerTest.class))));
     server =
         new NettyServer(
-            config, new Handlers(handlers.values()), counters, "test", faults, null, allocator);
+            config, new Routes(handlers.values()), counters, "test", faults, null, allocator);
     address = server.start(ANY_PORT);
   }
 
@@ -220,7 +220,7 @@ class NettyServerTest {
                   + " addresses");
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.REFUSED)).isEqualTo(1);
+    assertThat(counters.closedCount(CloseReason.REJECTED)).isEqualTo(1);
   }
 
   @Test
@@ -479,15 +479,15 @@ class NettyServerTest {
         client.send(ApiKind.PRODUCE, 1_000 + i, ProduceRequest.getDefaultInstance());
         sent.add(1_000 + i);
       }
-      List<Integer> answered = new ArrayList<>();
+      List<Integer> responded = new ArrayList<>();
       for (int i = 0; i < count; i++) {
-        answered.add(client.read().correlation());
+        responded.add(client.read().correlation());
       }
       assertThat(seen).isEqualTo(sent);
       Collections.reverse(sent);
-      assertThat(answered).isEqualTo(sent);
+      assertThat(responded).isEqualTo(sent);
     }
-    await().until(() -> server.unanswered() == 0);
+    await().until(() -> server.inFlightRequests() == 0);
   }
 
   @Test
@@ -503,20 +503,20 @@ class NettyServerTest {
       await().until(() -> parked.size() == 16);
       other.send(ApiKind.PRODUCE, 5, ProduceRequest.getDefaultInstance());
       await().until(() -> parked.size() == 17);
-      assertThat(server.unanswered()).isEqualTo(17);
-      Set<Integer> answered = new HashSet<>();
+      assertThat(server.inFlightRequests()).isEqualTo(17);
+      Set<Integer> responded = new HashSet<>();
       int next = 0;
-      while (answered.size() < 100) {
+      while (responded.size() < 100) {
         int from = next;
         await().until(() -> parked.size() > from);
         for (; next < parked.size(); next++) {
           parked.get(next).respond(ProduceResponse.getDefaultInstance());
         }
-        while (answered.size() < next - 1) {
-          answered.add(client.read().correlation());
+        while (responded.size() < next - 1) {
+          responded.add(client.read().correlation());
         }
       }
-      assertThat(answered).hasSize(100);
+      assertThat(responded).hasSize(100);
       assertThat(other.read().correlation()).isEqualTo(5);
     }
   }
@@ -541,13 +541,13 @@ class NettyServerTest {
       for (int i = 1; i <= count; i++) {
         client.send(ApiKind.METADATA, i, MetadataRequest.getDefaultInstance());
       }
-      Set<Integer> answered = new HashSet<>();
+      Set<Integer> responded = new HashSet<>();
       for (int i = 1; i <= count; i++) {
         RawClient.Answer answer = client.read();
         assertThat(answer.payload()).hasSize(answer.correlation());
-        answered.add(answer.correlation());
+        responded.add(answer.correlation());
       }
-      assertThat(answered).hasSize(count);
+      assertThat(responded).hasSize(count);
     }
   }
 
@@ -660,7 +660,7 @@ class NettyServerTest {
         RawClient broker = new RawClient(address)) {
       assertThat(broker.peerHello("shop", 2, SECRET).error().getCode()).isZero();
       RawClient.Answer answer = third.hello();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.REFUSED.number());
+      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.REJECTED.number());
       assertThat(answer.error().getText()).contains("max.connections");
       assertThat(third.isClosed()).isTrue();
     }
@@ -1053,7 +1053,7 @@ class NettyServerTest {
   void anAddressInUseIsOneClearLine() throws IOException {
     start(config());
     try (NettyServer second =
-        new NettyServer(config(), new Handlers(List.of()), new NetworkCounters(), "second")) {
+        new NettyServer(config(), new Routes(List.of()), new NetworkCounters(), "second")) {
       assertThatThrownBy(() -> second.start(address))
           .isInstanceOf(IOException.class)
           .hasMessageStartingWith(

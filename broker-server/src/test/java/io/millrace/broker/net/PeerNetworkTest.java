@@ -2,10 +2,10 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.api.DistinctErrors;
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.PeerHelloHandler;
 import io.millrace.broker.api.PeerProofHandler;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.NetworkFaults;
@@ -36,11 +36,12 @@ class PeerNetworkTest {
   @Test
   void aDataConnectionOnWhichNothingComesBackIsOpenedAnew() throws Exception {
     PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
-    DistinctErrors errors = new DistinctErrors(LoggerFactory.getLogger(PeerNetworkTest.class));
+    DeduplicatingErrorLog errors =
+        new DeduplicatingErrorLog(LoggerFactory.getLogger(PeerNetworkTest.class));
     // Each of the two connections once, and the one for data once more.
     CountDownLatch opened = new CountDownLatch(3);
-    Handlers handlers =
-        new Handlers(
+    Routes handlers =
+        new Routes(
             List.of(
                 new PeerHelloHandler(OTHER, credentials),
                 new PeerProofHandler(credentials, (hello, remote) -> opened.countDown(), errors),

@@ -5,11 +5,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.TestCertificates;
-import io.millrace.broker.api.DistinctErrors;
-import io.millrace.broker.api.Handlers;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.HelloHandler;
 import io.millrace.broker.api.PeerHelloHandler;
 import io.millrace.broker.api.PeerProofHandler;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.TestSlices;
@@ -18,7 +18,7 @@ import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerTls;
 import io.millrace.broker.raft.transport.PeerTlsFiles;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
@@ -83,11 +83,12 @@ class PeerTlsTest {
     PeerTls tls = PeerTls.load(own, 1);
     PeerCredentials credentials = new PeerCredentials(SECRET, tls);
     NetworkConfig config = NetworkConfig.defaults(256 << 20);
-    DistinctErrors errors = new DistinctErrors(LoggerFactory.getLogger(PeerTlsTest.class));
+    DeduplicatingErrorLog errors =
+        new DeduplicatingErrorLog(LoggerFactory.getLogger(PeerTlsTest.class));
     Path file = Files.write(dir.resolve("segment"), new byte[1 << 20]);
     TestSlices.OpenFile segment = new TestSlices.OpenFile(new DirectDisk(), file);
-    Handlers handlers =
-        new Handlers(
+    Routes handlers =
+        new Routes(
             List.of(
                 new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"),
                 new PeerHelloHandler(SELF, credentials),
@@ -144,9 +145,9 @@ class PeerTlsTest {
     socket.setSoTimeout(10_000);
     try {
       socket.startHandshake();
-    } catch (IOException refused) {
+    } catch (IOException rejected) {
       socket.close();
-      throw refused;
+      throw rejected;
     }
     return new RawClient(socket);
   }
@@ -187,9 +188,9 @@ class PeerTlsTest {
   @Test
   void theCertificateMustNameTheBroker() throws Exception {
     try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
-      RawClient.Answer refused = broker.peerHello("shop", 3, SECRET);
-      assertThat(refused.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(refused.error().getText())
+      RawClient.Answer rejected = broker.peerHello("shop", 3, SECRET);
+      assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+      assertThat(rejected.error().getText())
           .isEqualTo(
               "broker 3: the certificate names [broker-2], not broker-3; make one that does");
       assertThat(broker.isClosed()).isTrue();

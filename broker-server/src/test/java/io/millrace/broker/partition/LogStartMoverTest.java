@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.partition.PartitionCounters.Counter;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
 import io.millrace.protocol.message.ListOffsetsResult;

@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.partition.FetchFixture.Fetch;
 import io.millrace.broker.partition.PartitionCounters.Counter;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.RequestContext;
 import java.nio.file.Path;

@@ -9,7 +9,7 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.state.BatchId;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsResult;

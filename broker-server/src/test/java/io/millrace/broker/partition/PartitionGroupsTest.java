@@ -2,10 +2,10 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Sequences;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;

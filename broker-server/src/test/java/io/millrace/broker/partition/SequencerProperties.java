@@ -2,7 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.stream.Stream;
 import net.jqwik.api.Arbitraries;

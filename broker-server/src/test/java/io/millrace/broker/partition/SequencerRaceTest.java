@@ -8,7 +8,7 @@ import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;

@@ -7,11 +7,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.state.BatchId;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceResult;

@@ -7,7 +7,7 @@ import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
 import io.millrace.broker.state.message.GroupCommand;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.StartPolicy;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;

@@ -2,8 +2,8 @@ package io.millrace.broker.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 

@@ -9,8 +9,8 @@ import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.net.Api;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.ErrorInfo;
@@ -315,7 +315,7 @@ final class GroupAdminImpl implements GroupAdmin {
                       check(result.getError());
                       if (!result.getCommitted() || result.getOffset() != offset) {
                         throw new MillraceException(
-                            ErrorCode.REFUSED,
+                            ErrorCode.REJECTED,
                             "group "
                                 + group
                                 + ": "

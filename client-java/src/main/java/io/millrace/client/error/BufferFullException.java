@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 
 /**
  * The producer's memory is used up; the record was not taken. Send it again later, or use {@code

@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 
 /** The client, producer or reader was closed. UNKNOWN when the record or request had been sent. */
 public final class ClientClosedException extends RequestFailedException {

@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 
 /**
  * The delivery timeout passed. Code NOT_SENT_IN_TIME: no attempt can have stored the record, it may

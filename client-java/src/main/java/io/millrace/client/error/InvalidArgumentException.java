@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 
 /** A setting or argument that cannot work; the text names the value, the limit and what to do. */
 public final class InvalidArgumentException extends MillraceException {

@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * Records that this reader has read are gone from the log: a topic with fsync interval or os lost

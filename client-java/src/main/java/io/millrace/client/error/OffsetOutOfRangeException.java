@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /** The position is beyond the end of the log. */
 public final class OffsetOutOfRangeException extends PartitionException {

@@ -1,8 +1,8 @@
 package io.millrace.client.error;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 
 /** What stops the reading of one partition until the application decides. */
 public abstract class PartitionException extends MillraceException {

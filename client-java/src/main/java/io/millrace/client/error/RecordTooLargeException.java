@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 
 /** A record is over the topic's limit, or over what a batch can hold. Nothing was sent. */
 public final class RecordTooLargeException extends MillraceException {

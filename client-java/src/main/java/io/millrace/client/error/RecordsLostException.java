@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /** Retention deleted records before they were read. Seek to {@link #logStart} to go on. */
 public final class RecordsLostException extends PartitionException {

@@ -1,8 +1,8 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 
 /**
  * A request that ended for good. Its outcome covers all attempts: a refusal that follows an attempt

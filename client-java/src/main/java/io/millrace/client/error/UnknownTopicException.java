@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 
 /**
  * The topic or partition does not exist: never created, or deleted meanwhile. The outcome is

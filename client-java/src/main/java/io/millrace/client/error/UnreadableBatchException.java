@@ -1,7 +1,7 @@
 package io.millrace.client.error;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * A batch that stays unreadable after it was fetched again: bad checksum, or larger than the

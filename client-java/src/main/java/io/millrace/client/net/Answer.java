@@ -1,6 +1,6 @@
 package io.millrace.client.net;
 
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.netty.buffer.ByteBuf;
 
 /**

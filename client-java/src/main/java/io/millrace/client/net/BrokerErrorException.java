@@ -1,7 +1,7 @@
 package io.millrace.client.net;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.ResponseContext;
 

@@ -2,8 +2,8 @@ package io.millrace.client.net;
 
 import com.google.protobuf.Message;
 import io.millrace.client.ClientConfig;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
 import io.netty.channel.MultiThreadIoEventLoopGroup;

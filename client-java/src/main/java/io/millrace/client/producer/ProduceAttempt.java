@@ -1,7 +1,7 @@
 package io.millrace.client.producer;
 
 import io.millrace.client.net.Answer;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ProduceResponse;
 import io.netty.buffer.ByteBuf;
 import java.util.List;

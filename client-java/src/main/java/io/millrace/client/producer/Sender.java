@@ -6,7 +6,7 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.Ticks;
 import io.millrace.client.metadata.MetadataCache;
 import io.millrace.client.net.Backoff;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.Outcome;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -2,7 +2,7 @@ package io.millrace.client.reader;
 
 import io.millrace.client.net.Answer;
 import io.millrace.client.net.BrokerAddress;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.netty.buffer.ByteBuf;

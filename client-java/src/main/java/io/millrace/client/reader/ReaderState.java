@@ -5,7 +5,7 @@ import io.millrace.client.internal.Ticks;
 import io.millrace.client.metadata.ClusterView;
 import io.millrace.client.metadata.TopicView;
 import io.millrace.client.net.Backoff;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;

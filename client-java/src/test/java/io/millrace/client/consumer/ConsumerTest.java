@@ -14,7 +14,7 @@ import io.millrace.client.ProducerConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.fake.Fault;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.CommitRequest;

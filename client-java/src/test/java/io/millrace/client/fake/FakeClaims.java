@@ -1,7 +1,7 @@
 package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;

@@ -1,6 +1,6 @@
 package io.millrace.client.fake;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchPartition;

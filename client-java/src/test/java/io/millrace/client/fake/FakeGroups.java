@@ -1,7 +1,7 @@
 package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.ErrorInfo;

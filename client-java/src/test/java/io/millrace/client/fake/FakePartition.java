@@ -1,12 +1,12 @@
 package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceResult;

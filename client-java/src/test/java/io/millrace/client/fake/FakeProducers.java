@@ -1,7 +1,7 @@
 package io.millrace.client.fake;
 
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.error.ErrorCode;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;

@@ -1,8 +1,8 @@
 package io.millrace.client.fake;
 
 import com.google.protobuf.Message;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.message.BrokerInfo;

@@ -8,7 +8,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.DeleteRecordsRequest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;

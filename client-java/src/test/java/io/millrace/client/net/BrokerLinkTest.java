@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.Message;
 import io.millrace.client.ClientConfig;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;

@@ -3,7 +3,7 @@ package io.millrace.client.net;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

@@ -1,6 +1,6 @@
 package io.millrace.protocol.batch;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 
 /** The checks that reader and validator share. A batch lies between position and limit. */

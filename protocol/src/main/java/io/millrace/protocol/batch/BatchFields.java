@@ -1,6 +1,6 @@
 package io.millrace.protocol.batch;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;

@@ -1,6 +1,6 @@
 package io.millrace.protocol.batch;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 
 /**
  * A batch that is refused or cannot be read.

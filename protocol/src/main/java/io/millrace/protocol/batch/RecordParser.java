@@ -1,7 +1,7 @@
 package io.millrace.protocol.batch;
 
 import com.google.protobuf.ByteString;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;

@@ -11,7 +11,7 @@ import static io.millrace.protocol.frame.FrameFormat.PREFIX_BYTES;
 import static io.millrace.protocol.frame.FrameFormat.VERSION;
 import static io.millrace.protocol.frame.FrameFormat.VERSION_OFFSET;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.ChannelHandlerContext;
@@ -109,7 +109,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     if (pendingFrameBytes > 0 && available < pendingFrameBytes) {
       return null;
     }
-    checkOpening(in, start, available);
+    checkPrefix(in, start, available);
     if (available < PREFIX_BYTES) {
       return null;
     }
@@ -125,11 +125,11 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     }
     pendingFrameBytes = 0;
     boolean response = (in.getByte(start + FLAGS_OFFSET) & FLAG_RESPONSE) != 0;
-    return cut(in, kindCode, response, correlation, length);
+    return readFrame(in, kindCode, response, correlation, length);
   }
 
   /** Refuses garbage at its first wrong byte. */
-  private static void checkOpening(ByteBuf in, int start, int available) {
+  private static void checkPrefix(ByteBuf in, int start, int available) {
     if (available >= 1 && in.getByte(start) != (byte) (MAGIC >>> 8)
         || available >= 2 && in.getByte(start + 1) != (byte) MAGIC) {
       throw MalformedFrameException.garbage(
@@ -157,14 +157,14 @@ public final class FrameDecoder extends ByteToMessageDecoder {
   private int checkedLength(long length, int kindCode, int correlation) {
     int limit = maxFrameBytes.getAsInt();
     if (length > limit) {
-      throw MalformedFrameException.refused(
+      throw MalformedFrameException.rejected(
           ErrorCode.FRAME_TOO_LARGE,
           "frame of " + length + " bytes is over the limit of " + limit + " on this connection",
           kindCode,
           correlation);
     }
     if (length < 1) {
-      throw MalformedFrameException.refused(
+      throw MalformedFrameException.rejected(
           ErrorCode.MALFORMED_REQUEST,
           "frame length 0; at least 1 byte (the header length) is needed",
           kindCode,
@@ -173,7 +173,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     return (int) length;
   }
 
-  private static Frame cut(
+  private static Frame readFrame(
       ByteBuf in, int kindCode, boolean response, int correlation, int length) {
     int start = in.readerIndex() + PREFIX_BYTES;
     int end = start + length;
@@ -183,7 +183,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     byte b;
     do {
       if (at == end || at - start == MAX_VARINT_BYTES) {
-        throw MalformedFrameException.refused(
+        throw MalformedFrameException.rejected(
             ErrorCode.MALFORMED_REQUEST,
             "header length is no varint of 1 to 5 bytes inside a frame of " + length + " bytes",
             kindCode,
@@ -194,7 +194,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
       shift += 7;
     } while (b < 0);
     if (headerBytes > end - at) {
-      throw MalformedFrameException.refused(
+      throw MalformedFrameException.rejected(
           ErrorCode.MALFORMED_REQUEST,
           "header length "
               + headerBytes

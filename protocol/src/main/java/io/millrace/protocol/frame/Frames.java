@@ -2,7 +2,7 @@ package io.millrace.protocol.frame;
 
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.Message;
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ResponseContext;
 import io.netty.buffer.ByteBuf;

@@ -1,6 +1,6 @@
 package io.millrace.protocol.frame;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.netty.handler.codec.DecoderException;
 
 /**
@@ -40,7 +40,7 @@ public final class MalformedFrameException extends DecoderException {
     return new MalformedFrameException(code, text, null, true, false, 0, 0);
   }
 
-  static MalformedFrameException refused(
+  static MalformedFrameException rejected(
       ErrorCode code, String text, int kindCode, int correlation) {
     return new MalformedFrameException(code, text, null, true, true, kindCode, correlation);
   }

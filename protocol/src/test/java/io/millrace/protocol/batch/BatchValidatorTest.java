@@ -5,9 +5,9 @@ import static io.millrace.protocol.batch.TestBatches.sealed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchValidator.Limits;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
 import java.nio.ByteBuffer;
 import java.util.function.Consumer;
 import java.util.stream.Stream;

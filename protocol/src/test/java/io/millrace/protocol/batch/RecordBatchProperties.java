@@ -6,8 +6,8 @@ import static io.millrace.protocol.batch.TestBatches.random;
 import static io.millrace.protocol.batch.TestBatches.views;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.TestBatches.Input;
-import io.millrace.protocol.error.ErrorCode;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;

@@ -2,7 +2,7 @@ package io.millrace.protocol.batch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;

@@ -3,7 +3,7 @@ package io.millrace.protocol.frame;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.HelloRequest;
 import io.netty.buffer.ByteBuf;

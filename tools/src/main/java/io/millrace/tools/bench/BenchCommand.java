@@ -156,7 +156,7 @@ public final class BenchCommand implements Runnable {
 
     @Override
     public Integer call() throws InterruptedException {
-      topicSettings.requireSense();
+      topicSettings.validate();
       producerOptions.requireSense();
       SteadyWindow window = window(records);
       if (size < 0 || size > 16 * 1024 * 1024) {

@@ -211,7 +211,7 @@ public final class LoadCommand implements Callable<Integer> {
   }
 
   private void requireSense() {
-    topicSettings.requireSense();
+    topicSettings.validate();
     producerOptions.requireSense();
     if (keys < 1 || keys > MOST_KEYS) {
       throw new UsageFailure("--keys " + keys + " is not in 1 to " + MOST_KEYS);

@@ -3,7 +3,7 @@ package io.millrace.tools.load;
 import io.millrace.client.Admin.OffsetAndTime;
 import io.millrace.client.Producer;
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.Words;
 import java.time.Duration;
 import java.util.HashMap;

@@ -1,7 +1,7 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
 import io.millrace.tools.Calls;

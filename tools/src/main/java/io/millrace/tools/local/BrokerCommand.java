@@ -1,8 +1,8 @@
 package io.millrace.tools.local;
 
-import io.millrace.broker.BrokerConfig;
 import io.millrace.broker.BrokerMain;
 import io.millrace.broker.ClusterSecretFile;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;

@@ -2,8 +2,8 @@ package io.millrace.tools.local;
 
 import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.PeerFaults;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
@@ -66,7 +66,7 @@ final class ClusterFaults {
         wanted.put(broker.getKey(), FaultPlan.merged(current, broker.getValue()));
       } catch (MillraceException e) {
         throw new CommandFailure(
-            e.code() == ErrorCode.REFUSED
+            e.code() == ErrorCode.REJECTED
                 ? textOf(e) + "; nothing was changed"
                 : "broker "
                     + broker.getKey()
@@ -120,7 +120,7 @@ final class ClusterFaults {
               Calls.await(client.admin().setNetworkFaults(id, List.of()), REQUEST_LIMIT);
               healed.add(id);
             } catch (MillraceException e) {
-              if (e.code() == ErrorCode.REFUSED) {
+              if (e.code() == ErrorCode.REJECTED) {
                 refused.add(textOf(e)); // It can have none.
               } else {
                 failures.add("broker " + id + " could not be told: " + e.getMessage());

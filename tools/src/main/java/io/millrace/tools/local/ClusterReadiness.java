@@ -3,7 +3,7 @@ package io.millrace.tools.local;
 import io.millrace.client.Admin;
 import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.Waits;

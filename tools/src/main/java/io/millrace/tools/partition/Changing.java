@@ -1,7 +1,7 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.Admin;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;

@@ -3,7 +3,7 @@ package io.millrace.tools.partition;
 import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicDescription;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;

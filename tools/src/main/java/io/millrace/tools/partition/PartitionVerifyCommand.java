@@ -4,7 +4,7 @@ import io.millrace.client.Admin;
 import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicDescription;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.EntriesDigest;
 import io.millrace.protocol.message.PartitionDigestsRequest;

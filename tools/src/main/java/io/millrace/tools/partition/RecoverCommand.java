@@ -4,7 +4,7 @@ import io.millrace.client.Admin;
 import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.HeldReplica;
 import io.millrace.protocol.message.MetadataResponse;

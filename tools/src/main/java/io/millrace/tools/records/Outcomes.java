@@ -1,8 +1,8 @@
 package io.millrace.tools.records;
 
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.tools.Output.Rows;
 import io.millrace.tools.Waits;
 import java.time.Duration;

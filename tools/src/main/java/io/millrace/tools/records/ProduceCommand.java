@@ -2,8 +2,8 @@ package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.protocol.error.ErrorCode;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;

@@ -2,7 +2,7 @@ package io.millrace.tools.topic;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicChange;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
@@ -29,7 +29,7 @@ final class AlterCommand implements Callable<Integer> {
   @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
   private String topic;
 
-  @Mixin private KeepOptions keep;
+  @Mixin private RetentionOptions retention;
 
   AlterCommand(MillraceCommand root) {
     this.root = root;
@@ -37,12 +37,12 @@ final class AlterCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    if (keep.isEmpty()) {
+    if (retention.isEmpty()) {
       throw new UsageFailure(
           "nothing to change: give --retention-time, --retention-bytes, --segment-bytes,"
               + " --segment-time or --max-partition-bytes");
     }
-    TopicChange change = keep.change();
+    TopicChange change = retention.change();
     try (MillraceClient client = connect.connect(root)) {
       try {
         root.output()

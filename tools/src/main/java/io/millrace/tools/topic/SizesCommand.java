@@ -3,7 +3,7 @@ package io.millrace.tools.topic;
 import io.millrace.client.Admin;
 import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -58,7 +58,7 @@ final class SizesCommand implements Callable<Integer> {
   }
 
   /** One broker's replica. */
-  record Held(int broker, ReplicaStatus status) {}
+  record BrokerReplica(int broker, ReplicaStatus status) {}
 
   @Override
   public Integer call() throws InterruptedException {
@@ -66,12 +66,12 @@ final class SizesCommand implements Callable<Integer> {
       throw new UsageFailure("--segments needs a TOPIC");
     }
     try (MillraceClient client = connect.connect(root)) {
-      Function<Held, String> directories =
+      Function<BrokerReplica, String> directories =
           topic == null
               ? each -> null
               : directories(Topics.existing(client.admin(), topic, connect.requestTimeout()).id());
-      var silent = new ArrayList<Integer>();
-      List<Held> held = ask(client.admin(), silent);
+      var unreachable = new ArrayList<Integer>();
+      List<BrokerReplica> held = fetchReplicas(client.admin(), unreachable);
       var fields = new LinkedHashMap<String, Object>();
       if (topic == null) {
         fields.put("topics", topicRows(held));
@@ -82,44 +82,46 @@ final class SizesCommand implements Callable<Integer> {
           fields.put("segments", segmentRows(held, topic));
         }
       }
-      if (!silent.isEmpty()) {
-        fields.put("brokersWithoutAnswer", silent);
+      if (!unreachable.isEmpty()) {
+        fields.put("brokersWithoutAnswer", unreachable);
       }
       root.output().fields(fields);
-      return silent.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
+      return unreachable.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
     }
   }
 
-  private List<Held> ask(Admin admin, List<Integer> silent) throws InterruptedException {
-    var answers = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
+  private List<BrokerReplica> fetchReplicas(Admin admin, List<Integer> unreachable)
+      throws InterruptedException {
+    var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
     ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
     for (ClusterDescription.Broker broker : cluster.brokers()) {
-      answers.put(broker.id(), admin.brokerStatus(broker.id(), segments ? topic : ""));
+      responses.put(broker.id(), admin.brokerStatus(broker.id(), segments ? topic : ""));
     }
-    var held = new ArrayList<Held>();
-    for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> answer : answers.entrySet()) {
+    var held = new ArrayList<BrokerReplica>();
+    for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :
+        responses.entrySet()) {
       try {
-        Calls.await(answer.getValue(), connect.requestTimeout())
+        Calls.await(response.getValue(), connect.requestTimeout())
             .getReplicasList()
-            .forEach(status -> held.add(new Held(answer.getKey(), status)));
+            .forEach(status -> held.add(new BrokerReplica(response.getKey(), status)));
       } catch (MillraceException e) {
-        silent.add(answer.getKey());
-        root.progress().step("broker " + answer.getKey() + " does not answer: " + e.getMessage());
+        unreachable.add(response.getKey());
+        root.progress().step("broker " + response.getKey() + " does not answer: " + e.getMessage());
       }
     }
     held.sort(
-        Comparator.comparing((Held each) -> each.status().getTopic())
+        Comparator.comparing((BrokerReplica each) -> each.status().getTopic())
             .thenComparingInt(each -> each.status().getPartition())
-            .thenComparingInt(Held::broker));
+            .thenComparingInt(BrokerReplica::broker));
     return held;
   }
 
   /** One line per topic; the metadata has no name. */
-  static Rows topicRows(List<Held> held) {
+  static Rows topicRows(List<BrokerReplica> held) {
     var rows =
         new Rows(List.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes"));
-    var byTopic = new LinkedHashMap<String, List<Held>>();
-    for (Held each : held) {
+    var byTopic = new LinkedHashMap<String, List<BrokerReplica>>();
+    for (BrokerReplica each : held) {
       byTopic.computeIfAbsent(each.status().getTopic(), name -> new ArrayList<>()).add(each);
     }
     byTopic.forEach(
@@ -137,12 +139,12 @@ final class SizesCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static boolean leads(Held held) {
+  private static boolean leads(BrokerReplica held) {
     return held.status().getRole() == ReplicaRole.ROLE_LEADER;
   }
 
   /** As the broker names it; the whole path if it is there, which it is on the broker's machine. */
-  private Function<Held, String> directories(UUID topicId) {
+  private Function<BrokerReplica, String> directories(UUID topicId) {
     return held -> {
       Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
       Path whole = root.home().dataDirectory(held.broker()).resolve(relative);
@@ -153,7 +155,8 @@ final class SizesCommand implements Callable<Integer> {
   /**
    * @param directory of a replica
    */
-  static Rows replicaRows(List<Held> held, String topic, Function<Held, String> directory) {
+  static Rows replicaRows(
+      List<BrokerReplica> held, String topic, Function<BrokerReplica, String> directory) {
     var rows =
         new Rows(
             List.of(
@@ -165,7 +168,7 @@ final class SizesCommand implements Callable<Integer> {
                 "logStart",
                 "logEnd",
                 "directory"));
-    for (Held each : of(held, topic)) {
+    for (BrokerReplica each : of(held, topic)) {
       ReplicaStatus status = each.status();
       rows.add(
           status.getPartition(),
@@ -180,7 +183,7 @@ final class SizesCommand implements Callable<Integer> {
     return rows;
   }
 
-  static Rows segmentRows(List<Held> held, String topic) {
+  static Rows segmentRows(List<BrokerReplica> held, String topic) {
     var rows =
         new Rows(
             List.of(
@@ -195,7 +198,7 @@ final class SizesCommand implements Callable<Integer> {
                 "firstLogTime",
                 "lastLogTime",
                 "maxTimestamp"));
-    for (Held each : of(held, topic)) {
+    for (BrokerReplica each : of(held, topic)) {
       for (SegmentStatus segment : each.status().getSegmentListList()) {
         rows.add(
             each.status().getPartition(),
@@ -214,7 +217,7 @@ final class SizesCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static List<Held> of(List<Held> held, String topic) {
+  private static List<BrokerReplica> of(List<BrokerReplica> held, String topic) {
     return held.stream().filter(each -> each.status().getTopic().equals(topic)).toList();
   }
 

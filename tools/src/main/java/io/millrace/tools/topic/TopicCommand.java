@@ -4,7 +4,7 @@ import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
@@ -57,18 +57,19 @@ public final class TopicCommand implements Runnable {
       this.root = root;
     }
 
-    final <T> T ask(Function<Admin, CompletableFuture<T>> question) throws InterruptedException {
+    final <T> T request(Function<Admin, CompletableFuture<T>> operation)
+        throws InterruptedException {
       try (MillraceClient client = connect.connect(root)) {
-        return Calls.await(question.apply(client.admin()), connect.requestTimeout());
+        return Calls.await(operation.apply(client.admin()), connect.requestTimeout());
       }
     }
 
-    /** As {@link #ask}, about a topic that must exist. */
-    final <T> T askAbout(String topic, Function<Admin, CompletableFuture<T>> question)
+    /** As {@link #request}, about a topic that must exist. */
+    final <T> T requestForTopic(String topic, Function<Admin, CompletableFuture<T>> operation)
         throws InterruptedException {
       try (MillraceClient client = connect.connect(root)) {
         try {
-          return Calls.await(question.apply(client.admin()), connect.requestTimeout());
+          return Calls.await(operation.apply(client.admin()), connect.requestTimeout());
         } catch (MillraceException e) {
           throw Topics.explained(e, client.admin(), topic, connect.requestTimeout());
         }
@@ -90,7 +91,7 @@ public final class TopicCommand implements Runnable {
     @Override
     public Integer call() throws InterruptedException {
       TopicSpec spec = settings.spec(topic);
-      root.output().fields(described(ask(admin -> admin.createTopic(spec))));
+      root.output().fields(described(request(admin -> admin.createTopic(spec))));
       return ExitCodes.OK;
     }
   }
@@ -104,7 +105,7 @@ public final class TopicCommand implements Runnable {
     @Override
     public Integer call() throws InterruptedException {
       var rows = new Rows(List.of("topic", "partitions", "replicas", "fsync"));
-      for (TopicDescription topic : ask(Topics::all)) {
+      for (TopicDescription topic : request(Topics::all)) {
         rows.add(
             topic.name(), topic.partitions().size(), topic.replicas(), Words.of(topic.fsync()));
       }
@@ -126,7 +127,7 @@ public final class TopicCommand implements Runnable {
 
     @Override
     public Integer call() throws InterruptedException {
-      root.output().fields(described(askAbout(topic, admin -> admin.describeTopic(topic))));
+      root.output().fields(described(requestForTopic(topic, admin -> admin.describeTopic(topic))));
       return ExitCodes.OK;
     }
   }
@@ -143,7 +144,7 @@ public final class TopicCommand implements Runnable {
     @Override
     public Integer call() throws InterruptedException {
       List<String> others =
-          askAbout(
+          requestForTopic(
               topic,
               admin ->
                   admin
@@ -179,7 +180,7 @@ public final class TopicCommand implements Runnable {
     fields.put("segmentMillis", orNull(topic.segmentMillis()));
     fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
     fields.put("promise", topic.durability());
-    fields.put("records", Lifetime.of(topic));
+    fields.put("records", RetentionSummary.of(topic));
     var rows = new Rows(List.of("partition", "leader", "term", "replicas"));
     topic
         .partitions()

@@ -65,10 +65,10 @@ public final class TopicSettingsOptions {
       description = "Largest record that is accepted. Default: 1 MiB")
   private Long maxRecordBytes;
 
-  @Mixin private KeepOptions keep;
+  @Mixin private RetentionOptions retention;
 
   /** Refuses what can not be meant, before anybody is asked. */
-  public void requireSense() {
+  public void validate() {
     requireAboveZero("--partitions", partitions, "1 to " + TopicSettingsRules.MAX_PARTITIONS);
     requireAboveZero("--replicas", replicas, "1, 3 or 5");
     requireAboveZero(
@@ -80,13 +80,13 @@ public final class TopicSettingsOptions {
             + " ms");
     requireAboveZero(
         "--segment-bytes",
-        keep.segmentBytes(),
+        retention.segmentBytes(),
         TopicSettingsRules.MIN_SEGMENT_BYTES + " to " + TopicSettingsRules.MAX_SEGMENT_BYTES);
     requireAboveZero(
         "--max-record-bytes",
         maxRecordBytes,
         TopicSettingsRules.MIN_MAX_RECORD_BYTES + " to " + TopicSettingsRules.MAX_MAX_RECORD_BYTES);
-    if (Long.valueOf(0).equals(keep.segmentMillis())) {
+    if (Long.valueOf(0).equals(retention.segmentMillis())) {
       throw new UsageFailure(
           "--segment-time 0 can not be given to a new topic; leave it out, or use topic alter"
               + " afterwards");
@@ -103,19 +103,19 @@ public final class TopicSettingsOptions {
 
   /** With these counts where the user gave none. */
   public TopicSpec spec(String topic, int defaultPartitions, int defaultReplicas) {
-    requireSense();
+    validate();
     return new TopicSpec(
         topic,
         partitions == null ? defaultPartitions : partitions,
         replicas == null ? defaultReplicas : replicas,
         fsync == null ? null : fsync.policy,
         fsyncInterval == null ? 0 : asInt(fsyncInterval.toMillis()),
-        orDefault(keep.segmentBytes()),
+        orDefault(retention.segmentBytes()),
         maxRecordBytes == null ? 0 : asInt(maxRecordBytes),
-        orDefault(keep.retentionMillis()),
-        orDefault(keep.retentionBytes()),
-        orDefault(keep.segmentMillis()),
-        orDefault(keep.maxPartitionBytes()));
+        orDefault(retention.retentionMillis()),
+        orDefault(retention.retentionBytes()),
+        orDefault(retention.segmentMillis()),
+        orDefault(retention.maxPartitionBytes()));
   }
 
   /**
@@ -127,12 +127,13 @@ public final class TopicSettingsOptions {
     require(
         topic, "--fsync", fsync == null ? null : Words.of(fsync.policy), Words.of(topic.fsync()));
     require(topic, "--fsync-interval", millisOf(fsyncInterval), (long) topic.fsyncIntervalMillis());
-    require(topic, "--segment-bytes", keep.segmentBytes(), topic.segmentBytes());
+    require(topic, "--segment-bytes", retention.segmentBytes(), topic.segmentBytes());
     require(topic, "--max-record-bytes", maxRecordBytes, (long) topic.maxRecordBytes());
-    require(topic, "--retention-time", keep.retentionMillis(), topic.retentionMillis());
-    require(topic, "--retention-bytes", keep.retentionBytes(), topic.retentionBytes());
-    require(topic, "--segment-time", keep.segmentMillis(), topic.segmentMillis());
-    require(topic, "--max-partition-bytes", keep.maxPartitionBytes(), topic.maxPartitionBytes());
+    require(topic, "--retention-time", retention.retentionMillis(), topic.retentionMillis());
+    require(topic, "--retention-bytes", retention.retentionBytes(), topic.retentionBytes());
+    require(topic, "--segment-time", retention.segmentMillis(), topic.segmentMillis());
+    require(
+        topic, "--max-partition-bytes", retention.maxPartitionBytes(), topic.maxPartitionBytes());
   }
 
   /** On the wire 0 means "not said", and of what is not said a new topic has no limit. */
@@ -153,16 +154,17 @@ public final class TopicSettingsOptions {
     }
   }
 
-  private static void require(TopicDescription topic, String option, Object said, Object is) {
-    if (said != null && !said.equals(is)) {
+  private static void require(
+      TopicDescription topic, String option, Object requested, Object actual) {
+    if (requested != null && !requested.equals(actual)) {
       throw new CommandFailure(
           option
               + " says "
-              + said
+              + requested
               + ", but topic "
               + topic.name()
               + " exists and has "
-              + is
+              + actual
               + "; leave the option out, or use another topic");
     }
   }

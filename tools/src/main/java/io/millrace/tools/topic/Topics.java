@@ -4,9 +4,9 @@ import io.millrace.client.Admin;
 import io.millrace.client.Checks;
 import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicSpec;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Words;
@@ -148,9 +148,9 @@ public final class Topics {
         return Calls.await(admin.createTopic(spec.apply(brokers)), requestTimeout);
       } catch (MillraceException e) {
         // Somebody else may have made it, or we without hearing of it: the next look tells.
-        boolean mayPass =
+        boolean retriable =
             e.code() == ErrorCode.TOPIC_EXISTS || e.retriable() || e.outcome() == Outcome.UNKNOWN;
-        if (!mayPass || System.nanoTime() - deadline >= 0) {
+        if (!retriable || System.nanoTime() - deadline >= 0) {
           throw e;
         }
         Thread.sleep(RETRY_MILLIS);

@@ -52,23 +52,23 @@ final class CopySearch {
    *
    * @param timestampMillis -1 = not known
    */
-  record Sought(RecordPlace place, byte[] key, long timestampMillis) {}
+  record Target(RecordLocation location, byte[] key, long timestampMillis) {}
 
   /**
    * @param copies by group, each list by place
    * @param read records looked at
    * @param notRead records that could be copies and were not looked at
    * @param removed retention has taken records where a copy could have been
-   * @param ended what ended the search; null = there was nothing more to read
+   * @param stopReason what ended the search; null = there was nothing more to read
    */
-  record Found(
+  record Result(
       Map<String, List<RecordCopy>> copies,
       long read,
       long notRead,
       boolean removed,
-      String ended) {
+      String stopReason) {
 
-    static final Found NOTHING = new Found(Map.of(), 0, 0, false, null);
+    static final Result NOTHING = new Result(Map.of(), 0, 0, false, null);
 
     boolean isComplete() {
       return notRead == 0 && !removed;
@@ -78,10 +78,10 @@ final class CopySearch {
       return copies.getOrDefault(group, List.of());
     }
 
-    String words() {
+    String description() {
       String looked = Words.count(read, "record") + " looked at";
-      if (ended != null) {
-        looked += ", " + Words.count(notRead, "record") + " not: " + ended;
+      if (stopReason != null) {
+        looked += ", " + Words.count(notRead, "record") + " not: " + stopReason;
       }
       return looked + (removed ? "; older ones are no longer in the log" : "");
     }
@@ -93,7 +93,7 @@ final class CopySearch {
   private final MillraceClient client;
   private final Admin admin;
   private final Duration timeout;
-  private final Sought sought;
+  private final Target target;
   private final Bounds bounds;
   private final Map<TopicPartition, CopyTopic> topics = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> positions = new HashMap<>();
@@ -102,23 +102,23 @@ final class CopySearch {
   private long read;
   private long leftNanos;
   private boolean removed;
-  private String ended;
+  private String stopReason;
 
-  CopySearch(MillraceClient client, Duration timeout, Sought sought, Bounds bounds) {
+  CopySearch(MillraceClient client, Duration timeout, Target target, Bounds bounds) {
     this.client = client;
     this.admin = client.admin();
     this.timeout = timeout;
-    this.sought = sought;
+    this.target = target;
     this.bounds = bounds;
     this.leftNanos = bounds.time().toNanos();
   }
 
-  Found run(Collection<String> groups) throws InterruptedException {
+  Result run(Collection<String> groups) throws InterruptedException {
     List<TopicPartition> likely = new ArrayList<>();
     List<TopicPartition> others = new ArrayList<>();
     for (CopyTopic topic : copyTopics(groups)) {
       int partitions = Calls.await(admin.describeTopic(topic.name()), timeout).partitions().size();
-      int hashed = sought.key() == null ? -1 : Murmur2.partition(sought.key(), partitions);
+      int hashed = target.key() == null ? -1 : Murmur2.partition(target.key(), partitions);
       for (int p = 0; p < partitions; p++) {
         TopicPartition tp = new TopicPartition(topic.name(), p);
         topics.put(tp, topic);
@@ -126,21 +126,21 @@ final class CopySearch {
       }
     }
     if (topics.isEmpty()) {
-      return Found.NOTHING;
+      return Result.NOTHING;
     }
     Map<String, List<RecordCopy>> copies = search(likely);
-    boolean open = copies.values().stream().flatMap(List::stream).anyMatch(RecordCopy::isOpen);
+    boolean open = copies.values().stream().flatMap(List::stream).anyMatch(RecordCopy::isPending);
     if (!open || groups.size() > 1) {
       copies = search(others);
     }
-    long notRead = ended == null ? 0 : unread();
-    return new Found(copies, read, notRead, removed, notRead == 0 ? null : ended);
+    long notRead = stopReason == null ? 0 : unread();
+    return new Result(copies, read, notRead, removed, notRead == 0 ? null : stopReason);
   }
 
   private List<CopyTopic> copyTopics(Collection<String> groups) throws InterruptedException {
     List<CopyTopic> found = new ArrayList<>();
     List<String> names = Calls.await(admin.listTopics(), timeout);
-    String origin = sought.place().topic();
+    String origin = target.location().topic();
     for (String group : groups) {
       for (String name : names) {
         if (name.equals(ConsumerConfig.deadLetterTopic(origin, group))) {
@@ -159,8 +159,8 @@ final class CopySearch {
   private Map<String, List<RecordCopy>> search(List<TopicPartition> partitions)
       throws InterruptedException {
     if (!partitions.isEmpty()) {
-      lookUp(partitions);
-      if (ended == null) {
+      resolveRanges(partitions);
+      if (stopReason == null) {
         read(partitions);
       }
     }
@@ -168,14 +168,14 @@ final class CopySearch {
   }
 
   /** From where to where copies can be. */
-  private void lookUp(List<TopicPartition> partitions) throws InterruptedException {
+  private void resolveRanges(List<TopicPartition> partitions) throws InterruptedException {
     Map<TopicPartition, OffsetAndTime> starts =
         Calls.await(admin.listOffsets(partitions, OffsetSpec.earliest()), timeout);
     Map<TopicPartition, OffsetAndTime> from =
-        sought.timestampMillis() < 0
+        target.timestampMillis() < 0
             ? starts
             : Calls.await(
-                admin.listOffsets(partitions, OffsetSpec.atTime(sought.timestampMillis())),
+                admin.listOffsets(partitions, OffsetSpec.atTime(target.timestampMillis())),
                 timeout);
     Map<TopicPartition, OffsetAndTime> to =
         Calls.await(admin.listOffsets(partitions, OffsetSpec.latest()), timeout);
@@ -197,15 +197,15 @@ final class CopySearch {
       left.forEach(tp -> reader.seek(tp, positions.get(tp)));
       while (!left.isEmpty()) {
         if (read >= bounds.records()) {
-          ended = "the search ends after " + Words.count(bounds.records(), "record");
+          stopReason = "the search ends after " + Words.count(bounds.records(), "record");
           return;
         }
         if (System.nanoTime() - began >= leftNanos) {
-          ended = "the search ends after " + Words.millis(bounds.time().toMillis());
+          stopReason = "the search ends after " + Words.millis(bounds.time().toMillis());
           return;
         }
         for (ConsumerRecord record : reader.poll(POLL_MILLIS)) {
-          look(record);
+          inspect(record);
         }
         for (TopicPartition tp : left) {
           positions.put(tp, Math.max(positions.get(tp), reader.position(tp)));
@@ -221,18 +221,18 @@ final class CopySearch {
     }
   }
 
-  private void look(ConsumerRecord record) {
+  private void inspect(ConsumerRecord record) {
     TopicPartition tp = new TopicPartition(record.topic(), record.partition());
     if (record.offset() >= ends.get(tp)) {
       return;
     }
     read++;
     FailureHeaders headers = FailureHeaders.of(record);
-    RecordPlace place = sought.place();
+    RecordLocation location = target.location();
     if (headers != null
-        && headers.originTopic().equals(place.topic())
-        && headers.originPartition() == place.partition()
-        && headers.originOffset() == place.offset()) {
+        && headers.originTopic().equals(location.topic())
+        && headers.originPartition() == location.partition()
+        && headers.originOffset() == location.offset()) {
       hits.add(record);
     }
   }
@@ -250,32 +250,32 @@ final class CopySearch {
   /** What was found, and whether it is dealt with. */
   private Map<String, List<RecordCopy>> copies() throws InterruptedException {
     Map<String, List<RecordCopy>> copies = new HashMap<>();
-    Map<String, List<TopicPartition>> asked =
+    Map<String, List<TopicPartition>> query =
         hits.stream()
             .map(hit -> new TopicPartition(hit.topic(), hit.partition()))
             .distinct()
-            .collect(Collectors.groupingBy(tp -> whoseMarks(topics.get(tp))));
-    Map<TopicPartition, CommittedOffset> marks = new HashMap<>();
-    for (Map.Entry<String, List<TopicPartition>> each : asked.entrySet()) {
-      marks.putAll(Calls.await(admin.committedOffsets(each.getKey(), each.getValue()), timeout));
+            .collect(Collectors.groupingBy(tp -> trackingGroup(topics.get(tp))));
+    Map<TopicPartition, CommittedOffset> commits = new HashMap<>();
+    for (Map.Entry<String, List<TopicPartition>> each : query.entrySet()) {
+      commits.putAll(Calls.await(admin.committedOffsets(each.getKey(), each.getValue()), timeout));
     }
     for (ConsumerRecord hit : hits) {
       TopicPartition tp = new TopicPartition(hit.topic(), hit.partition());
       CopyTopic topic = topics.get(tp);
-      CommittedOffset mark = marks.get(tp);
+      CommittedOffset commit = commits.get(tp);
       copies
           .computeIfAbsent(topic.group(), g -> new ArrayList<>())
           .add(
               new RecordCopy(
-                  new RecordPlace(hit.topic(), hit.partition(), hit.offset()),
+                  new RecordLocation(hit.topic(), hit.partition(), hit.offset()),
                   topic.stage(),
-                  mark == null || !mark.isProcessed(hit.offset()),
+                  commit == null || !commit.isProcessed(hit.offset()),
                   FailureHeaders.of(hit)));
     }
     return copies;
   }
 
-  private static String whoseMarks(CopyTopic topic) {
+  private static String trackingGroup(CopyTopic topic) {
     return topic.stage() == 0 ? DeadLetters.PROGRESS_GROUP : topic.group();
   }
 }

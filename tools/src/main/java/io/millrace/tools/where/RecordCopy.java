@@ -6,11 +6,11 @@ import io.millrace.client.consumer.FailureHeaders;
  * A copy of a record that its group's handler failed on.
  *
  * @param stage of the retry topic that it is in; 0 = it is a dead letter
- * @param isOpen still to be handled; a dead letter: not redriven and not purged
+ * @param isPending still to be handled; a dead letter: not redriven and not purged
  */
-record RecordCopy(RecordPlace place, int stage, boolean isOpen, FailureHeaders headers) {
+record RecordCopy(RecordLocation location, int stage, boolean isPending, FailureHeaders headers) {
 
-  boolean isLetter() {
+  boolean isDeadLetter() {
     return stage == 0;
   }
 }

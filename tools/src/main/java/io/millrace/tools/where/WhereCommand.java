@@ -13,8 +13,8 @@ import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
@@ -50,7 +50,7 @@ import picocli.CommandLine.Parameters;
     })
 public final class WhereCommand implements Callable<Integer> {
 
-  private static final int MOST_KEY_CHARS = 80;
+  private static final int MAX_KEY_CHARS = 80;
   private static final int READ_MILLIS = 5_000;
 
   private final MillraceCommand root;
@@ -84,7 +84,7 @@ public final class WhereCommand implements Callable<Integer> {
   /** Of the run. */
   private final Map<String, GroupDescribeResponse> described = new TreeMap<>();
 
-  private final List<String> unanswered = new ArrayList<>();
+  private final List<String> errors = new ArrayList<>();
 
   WhereCommand(MillraceCommand root) {
     this.root = root;
@@ -92,55 +92,55 @@ public final class WhereCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    RecordPlace place = RecordPlace.parse(record);
+    RecordLocation location = RecordLocation.parse(record);
     if (searchRecords < 0) {
       throw new UsageFailure("--search-records " + searchRecords + " is below 0");
     }
     try (MillraceClient client = connect.connect(root)) {
-      show(client, place);
+      show(client, location);
     }
-    if (!unanswered.isEmpty()) {
-      throw new CommandFailure("incomplete: " + String.join("; ", unanswered));
+    if (!errors.isEmpty()) {
+      throw new CommandFailure("incomplete: " + String.join("; ", errors));
     }
     return ExitCodes.OK;
   }
 
-  private void show(MillraceClient client, RecordPlace place) throws InterruptedException {
+  private void show(MillraceClient client, RecordLocation location) throws InterruptedException {
     Duration timeout = connect.requestTimeout();
     Admin admin = client.admin();
-    TopicDescription topic = Topics.existing(admin, place.topic(), timeout);
-    Topics.requirePartition(place.topic(), place.partition(), topic.partitions().size());
-    TopicPartition tp = place.topicPartition();
+    TopicDescription topic = Topics.existing(admin, location.topic(), timeout);
+    Topics.requirePartition(location.topic(), location.partition(), topic.partitions().size());
+    TopicPartition tp = location.topicPartition();
     long start = offset(admin, tp, OffsetSpec.earliest());
     long end = offset(admin, tp, OffsetSpec.latest());
-    if (place.offset() >= end) {
+    if (location.offset() >= end) {
       throw new CommandFailure(
-          place + " is not written yet: the committed end of " + tp + " is " + end);
+          location + " is not written yet: the committed end of " + tp + " is " + end);
     }
     // Read first: what groups have done by then can only be more.
-    ConsumerRecord read = place.offset() < start ? null : read(client, place);
+    ConsumerRecord read = location.offset() < start ? null : read(client, location);
     List<OffsetFetchResult> groups =
         Calls.await(admin.groups().at(tp), timeout).stream()
             .filter(each -> onlyGroup == null || each.getGroup().equals(onlyGroup))
             .toList();
-    CopySearch.Found found = search(client, place, read, groups);
+    CopySearch.Result found = search(client, location, read, groups);
     FailureHeaders own = read == null ? null : FailureHeaders.of(read);
-    var asked =
-        new GroupPlace.Asked(
-            place, read == null ? null : read.key(), own == null ? 0 : own.dueMillis());
-    List<GroupPlace> places = new ArrayList<>();
-    for (OffsetFetchResult at : groups) {
-      boolean processed = GroupPlace.isProcessed(at, place.offset());
-      places.add(
-          GroupPlace.of(
-              asked,
-              at,
-              processed ? null : holder(admin, at),
-              found.of(at.getGroup()),
+    var query =
+        new DeliveryStatus.Query(
+            location, read == null ? null : read.key(), own == null ? 0 : own.dueMillis());
+    List<DeliveryStatus> statuses = new ArrayList<>();
+    for (OffsetFetchResult offsets : groups) {
+      boolean processed = DeliveryStatus.isProcessed(offsets, location.offset());
+      statuses.add(
+          DeliveryStatus.of(
+              query,
+              offsets,
+              processed ? null : holder(admin, offsets),
+              found.of(offsets.getGroup()),
               found.isComplete()));
     }
-    places.addAll(unclaimed(admin, tp, groups));
-    print(place, read, own, start, end, places, found);
+    statuses.addAll(unclaimed(admin, tp, groups));
+    print(location, read, own, start, end, statuses, found);
   }
 
   private long offset(Admin admin, TopicPartition tp, OffsetSpec spec) throws InterruptedException {
@@ -150,35 +150,38 @@ public final class WhereCommand implements Callable<Integer> {
   }
 
   /** Null when retention takes it at this moment. */
-  private static ConsumerRecord read(MillraceClient client, RecordPlace place) {
-    TopicPartition tp = place.topicPartition();
+  private static ConsumerRecord read(MillraceClient client, RecordLocation location) {
+    TopicPartition tp = location.topicPartition();
     ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(OnLost.SKIP);
     try (Reader reader = client.reader(one)) {
       reader.assign(List.of(tp));
-      reader.seek(tp, place.offset());
+      reader.seek(tp, location.offset());
       List<ConsumerRecord> records = reader.poll(READ_MILLIS);
       if (records.isEmpty()) {
-        throw new CommandFailure(place + " cannot be read: " + reader.health());
+        throw new CommandFailure(location + " cannot be read: " + reader.health());
       }
-      return records.get(0).offset() == place.offset() ? records.get(0) : null;
+      return records.get(0).offset() == location.offset() ? records.get(0) : null;
     }
   }
 
-  private CopySearch.Found search(
-      MillraceClient client, RecordPlace place, ConsumerRecord read, List<OffsetFetchResult> groups)
+  private CopySearch.Result search(
+      MillraceClient client,
+      RecordLocation location,
+      ConsumerRecord read,
+      List<OffsetFetchResult> groups)
       throws InterruptedException {
     List<String> done =
         groups.stream()
-            .filter(at -> GroupPlace.isProcessed(at, place.offset()))
+            .filter(offsets -> DeliveryStatus.isProcessed(offsets, location.offset()))
             .map(OffsetFetchResult::getGroup)
             .toList();
-    var sought =
-        new CopySearch.Sought(
-            place, read == null ? null : read.key(), read == null ? -1 : read.timestampMillis());
+    var target =
+        new CopySearch.Target(
+            location, read == null ? null : read.key(), read == null ? -1 : read.timestampMillis());
     return new CopySearch(
             client,
             connect.requestTimeout(),
-            sought,
+            target,
             new CopySearch.Bounds(searchRecords, searchTime))
         .run(done);
   }
@@ -188,56 +191,58 @@ public final class WhereCommand implements Callable<Integer> {
   /** What the coordinator knows of a group; null = nothing, or it does not answer. */
   private GroupDescribeResponse membership(Admin admin, String group) throws InterruptedException {
     if (!described.containsKey(group)) {
-      GroupDescribeResponse told = null;
+      GroupDescribeResponse description = null;
       try {
-        told = Calls.await(admin.groups().describe(group), connect.requestTimeout()).membership();
+        description =
+            Calls.await(admin.groups().describe(group), connect.requestTimeout()).membership();
       } catch (MillraceException e) {
         if (e.code() != ErrorCode.UNKNOWN_GROUP) {
           // The partition's leader has answered: what it said is worth showing.
-          unanswered.add("members of group " + group + " are not known: " + e.getMessage());
+          errors.add("members of group " + group + " are not known: " + e.getMessage());
         }
       }
-      described.put(group, told);
+      described.put(group, description);
     }
     return described.get(group);
   }
 
-  private GroupMemberInfo holder(Admin admin, OffsetFetchResult at) throws InterruptedException {
-    return at.getHolder().isEmpty()
+  private GroupMemberInfo holder(Admin admin, OffsetFetchResult offsets)
+      throws InterruptedException {
+    return offsets.getHolder().isEmpty()
         ? null
-        : memberOf(membership(admin, at.getGroup()), at.getHolder());
+        : memberOf(membership(admin, offsets.getGroup()), offsets.getHolder());
   }
 
   /** Null = not known. */
-  private static GroupMemberInfo memberOf(GroupDescribeResponse told, String name) {
-    return told == null
+  private static GroupMemberInfo memberOf(GroupDescribeResponse description, String name) {
+    return description == null
         ? null
-        : told.getMembersList().stream()
+        : description.getMembersList().stream()
             .filter(member -> member.getMember().equals(name))
             .findFirst()
             .orElse(null);
   }
 
   /** Groups whose members are to work on the partition, and that have nothing there yet. */
-  private List<GroupPlace> unclaimed(Admin admin, TopicPartition tp, List<OffsetFetchResult> known)
-      throws InterruptedException {
+  private List<DeliveryStatus> unclaimed(
+      Admin admin, TopicPartition tp, List<OffsetFetchResult> known) throws InterruptedException {
     GroupAdmin.Listing listing = Calls.await(admin.groups().list(), connect.requestTimeout());
-    unanswered.addAll(listing.unanswered());
-    List<GroupPlace> places = new ArrayList<>();
+    errors.addAll(listing.unanswered());
+    List<DeliveryStatus> statuses = new ArrayList<>();
     for (GroupAdmin.Group group : listing.groups()) {
       boolean wanted = onlyGroup == null || group.name().equals(onlyGroup);
-      boolean there = known.stream().anyMatch(at -> at.getGroup().equals(group.name()));
-      GroupDescribeResponse told =
+      boolean there = known.stream().anyMatch(offsets -> offsets.getGroup().equals(group.name()));
+      GroupDescribeResponse description =
           wanted && !there && group.members() > 0 ? membership(admin, group.name()) : null;
-      if (told != null) {
-        for (GroupMemberInfo member : told.getMembersList()) {
+      if (description != null) {
+        for (GroupMemberInfo member : description.getMembersList()) {
           if (isAssigned(member, tp)) {
-            places.add(GroupPlace.unclaimed(group.name(), member.getMember()));
+            statuses.add(DeliveryStatus.unclaimed(group.name(), member.getMember()));
           }
         }
       }
     }
-    return places;
+    return statuses;
   }
 
   private static boolean isAssigned(GroupMemberInfo member, TopicPartition tp) {
@@ -252,15 +257,15 @@ public final class WhereCommand implements Callable<Integer> {
   // --------------------------------------------------------------------------------------- output
 
   private void print(
-      RecordPlace place,
+      RecordLocation location,
       ConsumerRecord read,
       FailureHeaders own,
       long start,
       long end,
-      List<GroupPlace> places,
-      CopySearch.Found found) {
+      List<DeliveryStatus> statuses,
+      CopySearch.Result found) {
     Map<String, Object> fields = new LinkedHashMap<>();
-    fields.put("record", place.toString());
+    fields.put("record", location.toString());
     fields.put("inLog", read != null);
     fields.put("logStart", start);
     fields.put("committedEnd", end);
@@ -270,9 +275,9 @@ public final class WhereCommand implements Callable<Integer> {
         "origin",
         own == null
             ? null
-            : new RecordPlace(own.originTopic(), own.originPartition(), own.originOffset())
+            : new RecordLocation(own.originTopic(), own.originPartition(), own.originOffset())
                 .toString());
-    fields.put("copiesSearch", found.words());
+    fields.put("copiesSearch", found.description());
     fields.put("copiesSearchComplete", found.isComplete());
     var rows =
         new Rows(
@@ -286,22 +291,22 @@ public final class WhereCommand implements Callable<Integer> {
                 "copy",
                 "attempts",
                 "detail"));
-    for (GroupPlace each : places) {
+    for (DeliveryStatus each : statuses) {
       GroupMemberInfo member = memberOf(described.get(each.group()), each.member());
       rows.add(
           each.group(),
-          each.state().words(),
+          each.state().description(),
           each.member(),
           member == null ? null : member.getClientId(),
           member == null ? null : member.getHost(),
           each.dueMillis() == 0 ? null : time(each.dueMillis()),
-          each.copy() == null ? null : each.copy().place().toString(),
+          each.copy() == null ? null : each.copy().location().toString(),
           each.copy() == null ? null : each.copy().headers().attempts(),
           each.detail());
     }
     fields.put("groups", rows);
     root.output().fields(fields);
-    if (places.isEmpty()) {
+    if (statuses.isEmpty()) {
       root.output()
           .say(
               onlyGroup == null
@@ -319,6 +324,6 @@ public final class WhereCommand implements Callable<Integer> {
       return null;
     }
     String text = new String(bytes, UTF_8);
-    return text.length() <= MOST_KEY_CHARS ? text : text.substring(0, MOST_KEY_CHARS) + "...";
+    return text.length() <= MAX_KEY_CHARS ? text : text.substring(0, MAX_KEY_CHARS) + "...";
   }
 }

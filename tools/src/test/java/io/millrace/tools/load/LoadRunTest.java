@@ -3,8 +3,8 @@ package io.millrace.tools.load;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.Reader;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.lang.reflect.Proxy;
 import java.util.Map;
 import org.junit.jupiter.api.Test;

@@ -3,9 +3,9 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.error.ClientClosedException;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import org.junit.jupiter.api.Test;
 
 class OutcomesTest {

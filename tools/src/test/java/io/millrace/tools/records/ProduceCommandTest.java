@@ -3,8 +3,8 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.error.DeliveryTimeoutException;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import org.junit.jupiter.api.Test;
 
 class ProduceCommandTest {

@@ -5,14 +5,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
-import io.millrace.tools.topic.SizesCommand.Held;
+import io.millrace.tools.topic.SizesCommand.BrokerReplica;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class SizesCommandTest {
 
-  private static Held held(int broker, String topic, int partition, ReplicaRole role, long bytes) {
-    return new Held(
+  private static BrokerReplica held(
+      int broker, String topic, int partition, ReplicaRole role, long bytes) {
+    return new BrokerReplica(
         broker,
         ReplicaStatus.newBuilder()
             .setTopic(topic)
@@ -38,7 +39,7 @@ class SizesCommandTest {
             .build());
   }
 
-  private static final List<Held> HELD =
+  private static final List<BrokerReplica> HELD =
       List.of(
           held(1, "", 0, ReplicaRole.ROLE_FOLLOWER, 400),
           held(1, "orders", 0, ReplicaRole.ROLE_LEADER, 1000),

@@ -3,7 +3,7 @@ package io.millrace.client.internal.group;
 import com.google.protobuf.Message;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.net.Api;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;

@@ -5,7 +5,7 @@ import io.millrace.client.consumer.OffsetSpan;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.Ticks;
 import io.millrace.client.net.Api;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;

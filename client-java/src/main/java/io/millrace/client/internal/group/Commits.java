@@ -2,8 +2,8 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.Owned.State;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.RejectedExecutionException;

@@ -17,7 +17,7 @@ import io.millrace.client.error.ClientClosedException;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.Ticks;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.Outcome;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;

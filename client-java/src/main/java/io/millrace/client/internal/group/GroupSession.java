@@ -12,7 +12,7 @@ import io.millrace.client.internal.group.Membership.Changes;
 import io.millrace.client.internal.group.Membership.PartitionId;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.reader.RecordFeed;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;

@@ -9,8 +9,8 @@ import io.millrace.client.net.Api;
 import io.millrace.client.net.Backoff;
 import io.millrace.client.net.BrokerAddress;
 import io.millrace.client.net.BrokerErrorException;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.netty.buffer.ByteBuf;
@@ -239,7 +239,7 @@ final class Heartbeats {
           INVALID_SETTING,
           MALFORMED_REQUEST,
           UNKNOWN_API,
-          REFUSED -> {
+          REJECTED -> {
         close();
         backOff(failure, 0);
         member.refused(failure);

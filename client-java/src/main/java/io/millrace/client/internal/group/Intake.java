@@ -7,8 +7,8 @@ import io.millrace.client.error.RecordsLostException;
 import io.millrace.client.internal.group.Owned.Awaiting;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.reader.RecordFeed;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.List;
 

@@ -9,7 +9,7 @@ import io.millrace.client.metadata.ClusterView;
 import io.millrace.client.net.Answer;
 import io.millrace.client.net.Api;
 import io.millrace.client.net.BrokerAddress;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;

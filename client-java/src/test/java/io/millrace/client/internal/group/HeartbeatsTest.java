@@ -8,7 +8,7 @@ import io.millrace.client.internal.Callbacks;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.metadata.MetadataCache;
 import io.millrace.client.net.Connections;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;

@@ -2,7 +2,7 @@ package io.millrace.tools.bench.failover;
 
 import io.millrace.client.Producer;
 import io.millrace.client.Receipt;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.Outcome;
 import io.millrace.tools.load.LoadRecords;
 import io.millrace.tools.load.LoadVerifier;
 import io.millrace.tools.records.Outcomes;

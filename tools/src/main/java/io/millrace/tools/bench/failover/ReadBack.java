@@ -6,7 +6,7 @@ import io.millrace.client.Reader;
 import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.protocol.error.MillraceException;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Words;

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import io.millrace.protocol.error.ErrorCode;
-import io.millrace.protocol.error.Outcome;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import io.millrace.tools.Output;
 import io.millrace.tools.load.LoadVerifier;
 import io.millrace.tools.load.Violation;

@@ -2,7 +2,7 @@ package io.millrace.tools.bench.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.error.ErrorCode;
+import io.millrace.common.ErrorCode;
 import io.millrace.tools.bench.failover.AckLog.Ack;
 import io.millrace.tools.bench.failover.StaleLeaderProbe.Answer;
 import java.util.ArrayList;

@@ -1,0 +1,121 @@
+package io.millrace.broker.cluster.metadata;
+
+import io.millrace.broker.group.message.MemberImage;
+import io.millrace.broker.group.message.OwnedTopicImage;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.UUID;
+
+/**
+ * One member of a group, as the metadata log has it.
+ *
+ * @param id of this life of a consumer
+ * @param instance the same over restarts; empty = none
+ * @param releaseMillis how long it may take to release a partition; 0 = any time
+ * @param assignor that it asks for
+ * @param target what it shall hold, with the epochs to claim it with
+ * @param releasing what it may still hold though it is not its target any more, with the epochs of
+ *     these claims
+ */
+public record MemberEntry(
+    String id,
+    String instance,
+    String clientId,
+    int sessionMillis,
+    int releaseMillis,
+    String assignor,
+    Subscription subscription,
+    NavigableMap<GroupPartition, Long> target,
+    NavigableMap<GroupPartition, Long> releasing) {
+
+  public MemberEntry {
+    target = Collections.unmodifiableNavigableMap(target);
+    releasing = Collections.unmodifiableNavigableMap(releasing);
+  }
+
+  public MemberEntry with(
+      NavigableMap<GroupPartition, Long> newTarget,
+      NavigableMap<GroupPartition, Long> newReleasing) {
+    return new MemberEntry(
+        id,
+        instance,
+        clientId,
+        sessionMillis,
+        releaseMillis,
+        assignor,
+        subscription,
+        newTarget,
+        newReleasing);
+  }
+
+  /** For static members their instance, which outlives them. */
+  public String orderKey() {
+    return instance.isEmpty() ? id : instance;
+  }
+
+  MemberImage toImage() {
+    return MemberImage.newBuilder()
+        .setMember(id)
+        .setInstance(instance)
+        .setClientId(clientId)
+        .setSessionTimeoutMillis(sessionMillis)
+        .setReleaseTimeoutMillis(releaseMillis)
+        .setAssignor(assignor)
+        .setSubscription(subscription.toImage())
+        .addAllTarget(toImages(target))
+        .addAllReleasing(toImages(releasing))
+        .build();
+  }
+
+  static MemberEntry of(MemberImage image) {
+    return new MemberEntry(
+        image.getMember(),
+        image.getInstance(),
+        image.getClientId(),
+        image.getSessionTimeoutMillis(),
+        image.getReleaseTimeoutMillis(),
+        image.getAssignor(),
+        Subscription.of(image.getSubscription()),
+        of(image.getTargetList()),
+        of(image.getReleasingList()));
+  }
+
+  private static List<OwnedTopicImage> toImages(SortedMap<GroupPartition, Long> partitions) {
+    List<OwnedTopicImage> images = new ArrayList<>();
+    OwnedTopicImage.Builder topic = null;
+    UUID topicId = null;
+    for (Map.Entry<GroupPartition, Long> each : partitions.entrySet()) {
+      if (!each.getKey().topicId().equals(topicId)) {
+        if (topic != null) {
+          images.add(topic.build());
+        }
+        topicId = each.getKey().topicId();
+        topic = OwnedTopicImage.newBuilder().setTopicId(GroupPartition.bytes(topicId));
+      }
+      topic.addPartitions(each.getKey().partition()).addEpochs(each.getValue());
+    }
+    if (topic != null) {
+      images.add(topic.build());
+    }
+    return images;
+  }
+
+  private static NavigableMap<GroupPartition, Long> of(List<OwnedTopicImage> images) {
+    NavigableMap<GroupPartition, Long> partitions = new TreeMap<>();
+    for (OwnedTopicImage topic : images) {
+      UUID topicId = GroupPartition.topicId(topic.getTopicId());
+      if (topicId == null || topic.getPartitionsCount() != topic.getEpochsCount()) {
+        throw new IllegalArgumentException("assignment of a group is not readable: " + topic);
+      }
+      for (int i = 0; i < topic.getPartitionsCount(); i++) {
+        partitions.put(new GroupPartition(topicId, topic.getPartitions(i)), topic.getEpochs(i));
+      }
+    }
+    return partitions;
+  }
+}

@@ -1,0 +1,101 @@
+package io.millrace.broker.group;
+
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Function;
+
+/**
+ * What the next entry of a group shall be.
+ *
+ * @param minEpoch least epoch that it may get: above every fence that refused a present claim
+ * @param removed members that are not in it any more
+ */
+record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
+
+  /**
+   * @param entry of the log now; null = none
+   * @param leaving members that shall not be in the next one
+   * @param sessions by member, one for each of the entry
+   * @param joining in the order of coming
+   */
+  static Rebalance of(
+      String group,
+      ConsumerGroupEntry entry,
+      Set<String> leaving,
+      Function<String, MemberSession> sessions,
+      Collection<PendingJoins.Waiting> joining,
+      ClusterTopics topics,
+      long nowMillis) {
+    Set<String> removed = new TreeSet<>(leaving);
+    long minEpoch = nextEpoch(entry);
+    Map<String, MemberEntry> members = new TreeMap<>();
+    Map<String, String> successors = new HashMap<>();
+    Map<String, Map<GroupPartition, Long>> ownedPartitions = new HashMap<>();
+    Map<String, Map<GroupPartition, Long>> rejected = new HashMap<>();
+    if (entry != null) {
+      for (MemberEntry member : entry.members().values()) {
+        if (!removed.contains(member.id())) {
+          MemberSession session = sessions.apply(member.id());
+          Heartbeat last = session.last();
+          members.put(
+              member.id(),
+              last == null ? member : last.toMember(member.target(), member.releasing()));
+          ownedPartitions.put(member.id(), session.ownedPartitions(member, nowMillis));
+          if (last != null) {
+            rejected.put(member.id(), last.rejected());
+            minEpoch = Math.max(minEpoch, aboveFences(member, last.rejected()));
+          }
+        }
+      }
+    }
+    for (PendingJoins.Waiting waiting : joining) {
+      Heartbeat heartbeat = waiting.heartbeat();
+      if (entry != null && entry.members().containsKey(heartbeat.member())) {
+        // Its former life goes with this entry; it joins with the next, under new epochs.
+        continue;
+      }
+      MemberEntry older = entry == null ? null : entry.byInstance(heartbeat.instance());
+      if (older != null && members.remove(older.id()) != null) {
+        successors.put(older.id(), heartbeat.member());
+        removed.add(older.id());
+        ownedPartitions.remove(older.id());
+      }
+      members.put(heartbeat.member(), heartbeat.toMember(new TreeMap<>(), new TreeMap<>()));
+      ownedPartitions.put(heartbeat.member(), heartbeat.held());
+    }
+    return new Rebalance(
+        minEpoch,
+        removed,
+        NextEntry.of(
+            new NextEntry.Input(
+                group, entry, members.values(), successors, ownedPartitions, rejected, topics)));
+  }
+
+  static long nextEpoch(ConsumerGroupEntry entry) {
+    return entry == null ? 0 : entry.epoch() + 1;
+  }
+
+  /** False when it would say nothing new. */
+  boolean changes(ConsumerGroupEntry entry) {
+    boolean nothingThere = entry == null && next.members().isEmpty();
+    return !nothingThere && NextEntry.differs(entry, next);
+  }
+
+  private static long aboveFences(MemberEntry member, Map<GroupPartition, Long> rejected) {
+    long least = 0;
+    for (Map.Entry<GroupPartition, Long> each : rejected.entrySet()) {
+      Long given = member.target().get(each.getKey());
+      if (given != null && each.getValue() >= given) {
+        least = Math.max(least, each.getValue() + 1);
+      }
+    }
+    return least;
+  }
+}

@@ -1,4 +1,0 @@
-package io.millrace.broker.group;
-
-/** Stands for one request until its answer; means something to whoever made it only. */
-public interface Ticket {}

@@ -1,0 +1,732 @@
+package io.millrace.broker.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.Message;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.group.message.RemoveGroup;
+import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.AssignedPartition;
+import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupDeleteResponse;
+import io.millrace.protocol.message.GroupDescribeResponse;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.GroupMemberInfo;
+import io.millrace.protocol.message.GroupPhase;
+import io.millrace.protocol.message.GroupResetRequest;
+import io.millrace.protocol.message.GroupResetResponse;
+import io.millrace.protocol.message.HeartbeatKind;
+import io.millrace.protocol.message.HeldPartition;
+import io.millrace.protocol.message.MemberNote;
+import io.millrace.protocol.message.RefusedClaim;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Steps of the coordinator, one by one. */
+class GroupCoordinatorTest {
+
+  private static final String GROUP = "billing";
+  private static final UUID ORDERS = new UUID(1, 1);
+
+  /** A request and its answer. */
+  private static final class Call implements RequestHandle {
+    Message answer;
+
+    ErrorCode error() {
+      return answer instanceof BareResponse bare
+          ? ErrorCode.of(bare.getContext().getError().getCode())
+          : ErrorCode.NONE;
+    }
+
+    String text() {
+      return ((BareResponse) answer).getContext().getError().getText();
+    }
+
+    GroupHeartbeatResponse assignment() {
+      return (GroupHeartbeatResponse) answer;
+    }
+
+    List<Integer> assigned() {
+      return assignment().getAssignedList().stream().map(AssignedPartition::getPartition).toList();
+    }
+
+    List<Integer> pending() {
+      return assignment().getPendingList().stream().map(AssignedPartition::getPartition).toList();
+    }
+  }
+
+  private final List<ClusterTopics.Topic> topics = new ArrayList<>();
+  private final Map<String, ConsumerGroupEntry> entries = new TreeMap<>();
+  private final Deque<Effect> proposals = new ArrayDeque<>();
+  private GroupCoordinator coordinator = new GroupCoordinator();
+  private GroupCoordinator.View view;
+  private long index = 100;
+  private long term;
+  private long now = 50_000;
+
+  @BeforeEach
+  void start() {
+    topics.add(new ClusterTopics.Topic(ORDERS, "orders", 4));
+    changed();
+    perform(coordinator.started(view, ++term, now));
+  }
+
+  private void changed() {
+    view = new GroupCoordinator.View(new TreeMap<>(entries), ClusterTopics.of(topics));
+  }
+
+  private void perform(List<Effect> effects) {
+    for (Effect effect : effects) {
+      if (effect instanceof Effect.Respond answer) {
+        Call call = (Call) answer.handle();
+        assertThat(call.answer).as("first answer").isNull();
+        call.answer = answer.response();
+      } else {
+        proposals.add(effect);
+      }
+    }
+  }
+
+  /** Commits everything that was proposed, and what follows from it. */
+  private void commit() {
+    while (!proposals.isEmpty()) {
+      Effect next = proposals.remove();
+      index++;
+      if (next instanceof Effect.ProposeUpdate update) {
+        UpdateGroup command = update.command();
+        ConsumerGroupEntry entry = ConsumerGroupEntry.apply(entries.get(GROUP), index, command);
+        entries.put(GROUP, entry);
+      } else if (next instanceof Effect.ProposeRemoval removal) {
+        RemoveGroup command = removal.command();
+        entries.remove(command.getGroup());
+      }
+      changed();
+      perform(coordinator.onProposalResult(view, GROUP, ProposalResult.applied(index), now));
+    }
+  }
+
+  private void pass(long millis) {
+    for (long left = millis; left > 0; left -= 50) {
+      now += Math.min(50, left);
+      perform(coordinator.tick(view, now));
+      commit();
+    }
+  }
+
+  private static GroupHeartbeatRequest.Builder beat(String member) {
+    return GroupHeartbeatRequest.newBuilder()
+        .setGroup(GROUP)
+        .setMember(member)
+        .addTopics("orders")
+        .setSessionTimeoutMillis(6000)
+        .setMaxWaitMillis(2000);
+  }
+
+  private static GroupHeartbeatRequest.Builder join(String member) {
+    return beat(member).setKind(HeartbeatKind.HEARTBEAT_JOIN);
+  }
+
+  /** The next heartbeat of a member that has taken over an answer. */
+  private static GroupHeartbeatRequest.Builder after(String member, Call call) {
+    GroupHeartbeatRequest.Builder request =
+        beat(member).setRevision(call.assignment().getRevision());
+    call.assignment().getAssignedList().forEach(each -> request.addHeld(held(each)));
+    return request;
+  }
+
+  private static HeldPartition held(AssignedPartition each) {
+    return HeldPartition.newBuilder()
+        .setTopicId(each.getTopicId())
+        .setPartition(each.getPartition())
+        .setClaimEpoch(each.getClaimEpoch())
+        .build();
+  }
+
+  private Call send(GroupHeartbeatRequest.Builder request) {
+    assertThat(Heartbeat.validate(request.build())).isNull();
+    Call call = new Call();
+    perform(coordinator.heartbeat(view, Heartbeat.of(request.build(), "1.2.3.4"), call, now));
+    return call;
+  }
+
+  private Call joined(String member) {
+    Call call = send(join(member));
+    commit();
+    return call;
+  }
+
+  // --------------------------------------------------------------------------- join, stay, leave
+
+  @Test
+  void theFirstMemberIsServedByTheEntryOfItsJoin() {
+    Call first = send(join("a"));
+    assertThat(first.answer).isNull();
+    commit();
+    assertThat(first.assigned()).containsExactly(0, 1, 2, 3);
+    assertThat(first.assignment().getAssignedList())
+        .allMatch(each -> each.getClaimEpoch() == 101 && !each.getFromStart());
+    assertThat(first.assignment().getHeartbeatMillis()).isEqualTo(2000);
+    assertThat(first.assignment().getEpoch()).isEqualTo(101);
+  }
+
+  @Test
+  void aPartitionGoesOverOnlyWhenItsHolderHasReleasedItAndTheOthersNeverPause() {
+    Call a = joined("a");
+    Call waiting = send(after("a", a));
+    assertThat(waiting.answer).isNull();
+    Call b = joined("b");
+    assertThat(b.assigned()).isEmpty();
+    assertThat(b.pending()).containsExactly(2, 3);
+    // What stays keeps its claim epoch: a goes on there without a new claim.
+    assertThat(waiting.assigned()).containsExactly(0, 1);
+    assertThat(waiting.assignment().getAssignedList())
+        .allMatch(each -> each.getClaimEpoch() == 101);
+    Call poll = send(after("b", b));
+    GroupHeartbeatRequest.Builder still = after("a", waiting);
+    a.assignment().getAssignedList().subList(2, 4).forEach(each -> still.addHeld(held(each)));
+    Call aPoll = send(still);
+    assertThat(poll.answer).isNull();
+    send(after("a", waiting).addHeld(held(a.assignment().getAssigned(3))));
+    assertThat(aPoll.answer).isNotNull();
+    assertThat(poll.assigned()).containsExactly(2);
+    assertThat(poll.pending()).containsExactly(3);
+    assertThat(poll.assignment().getAssigned(0).getClaimEpoch()).isEqualTo(102);
+  }
+
+  @Test
+  void anAnswerThatMayHaveBeenLostCountsAsTakenOver() {
+    Call a = joined("a");
+    assertThat(a.assigned()).hasSize(4);
+    // a has not said that it took the answer over, and says that it holds nothing.
+    Call again = send(beat("a"));
+    assertThat(again.assigned()).hasSize(4);
+    Call b = joined("b");
+    assertThat(b.assigned()).isEmpty();
+    assertThat(b.pending()).hasSize(2);
+  }
+
+  @Test
+  void aLongPollEndsAfterAThirdOfTheSessionAndSaysTheSame() {
+    Call a = joined("a");
+    Call poll = send(after("a", a).setMaxWaitMillis(60_000));
+    pass(1950);
+    assertThat(poll.answer).isNull();
+    pass(100);
+    assertThat(poll.assignment().getRevision()).isEqualTo(a.assignment().getRevision());
+    assertThat(poll.assigned()).hasSize(4);
+  }
+
+  @Test
+  void aSilentMemberIsGoneAfterItsSessionAndItsPartitionsAreFreeAtOnce() {
+    joined("a");
+    Call b = joined("b");
+    now += 100;
+    Call poll = send(after("b", b).setMaxWaitMillis(2000));
+    pass(2000);
+    poll = send(after("b", poll));
+    pass(2000);
+    poll = send(after("b", poll));
+    pass(1900);
+    assertThat(poll.assigned()).containsExactly(0, 1, 2, 3);
+    Call late = send(beat("a"));
+    assertThat(late.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
+    assertThat(late.text()).contains("billing", "member a", "join again");
+  }
+
+  @Test
+  void whoeverLeavesIsReplacedAtOnce() {
+    joined("a");
+    Call b = joined("b");
+    Call poll = send(after("b", b));
+    Call left = send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    assertThat(left.answer).isNull();
+    commit();
+    assertThat(left.error()).isEqualTo(ErrorCode.NONE);
+    assertThat(poll.assigned()).containsExactly(0, 1, 2, 3);
+    Call again = send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    assertThat(again.error()).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void aMemberThatReleasesTooSlowlyIsPassedOver() {
+    Call a = send(join("a").setReleaseTimeoutMillis(1000));
+    commit();
+    Call b = joined("b");
+    Call poll = send(after("b", b));
+    send(after("a", a).setReleaseTimeoutMillis(1000));
+    pass(900);
+    assertThat(poll.answer).isNull();
+    pass(200);
+    assertThat(poll.assigned()).containsExactly(2, 3);
+  }
+
+  @Test
+  void everyJoinMakesEpochsThatNobodyHadBefore() {
+    Call a = joined("a");
+    send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+    Call again = joined("a");
+    assertThat(again.assignment().getAssigned(0).getClaimEpoch())
+        .isGreaterThan(a.assignment().getAssigned(0).getClaimEpoch());
+  }
+
+  @Test
+  void joinsDuringAProposalShareTheNextEntry() {
+    Call a = send(join("a"));
+    Call b = send(join("b"));
+    Call c = send(join("c"));
+    assertThat(proposals).hasSize(1);
+    commit();
+    assertThat(index).isEqualTo(102);
+    assertThat(a.assigned()).hasSize(4);
+    assertThat(b.pending().size() + c.pending().size()).isEqualTo(2);
+  }
+
+  @Test
+  void aFailedProposalIsMadeAgainAndAnOutdatedOneAtOnce() {
+    Call a = send(join("a"));
+    proposals.clear();
+    ProposalResult failed =
+        ProposalResult.failed(ErrorCode.REQUEST_TIMEOUT.toInfo("no majority answered"));
+    perform(coordinator.onProposalResult(view, GROUP, failed, now));
+    assertThat(proposals).isEmpty();
+    now += 150;
+    perform(coordinator.tick(view, now));
+    assertThat(proposals).hasSize(1);
+    proposals.clear();
+    perform(coordinator.onProposalResult(view, GROUP, ProposalResult.outdated(), now));
+    commit();
+    assertThat(a.assigned()).hasSize(4);
+  }
+
+  // ------------------------------------------------------------------------------- static members
+
+  @Test
+  void aStaticMemberThatComesBackTakesItsPlaceUnderNewEpochs() {
+    Call old = send(join("a1").setInstance("pod-1"));
+    commit();
+    Call other = joined("b");
+    Call poll = send(after("a1", old).setInstance("pod-1"));
+    Call idle = send(after("b", other));
+    Call next = send(join("a2").setInstance("pod-1"));
+    commit();
+    assertThat(next.assigned()).containsExactly(0, 1);
+    assertThat(next.assignment().getAssigned(0).getClaimEpoch())
+        .isGreaterThan(old.assignment().getAssigned(0).getClaimEpoch());
+    assertThat(poll.answer).isNotNull();
+    Call oldAgain = send(beat("a1").setInstance("pod-1"));
+    assertThat(oldAgain.error()).isEqualTo(ErrorCode.MEMBER_FENCED);
+    // b's own partitions are what they were, and become free: the old life is fenced.
+    assertThat(idle.assigned()).containsExactly(2, 3);
+  }
+
+  /** Its session is over, which is not in the log yet: nobody has taken its place. */
+  @Test
+  void aStaticMemberIsNotFencedByItself() {
+    send(join("a1").setInstance("pod-1"));
+    commit();
+    now += 10_000;
+    perform(coordinator.tick(view, now));
+    assertThat(proposals).hasSize(1);
+    Call late = send(beat("a1").setInstance("pod-1"));
+    assertThat(late.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
+  }
+
+  // -------------------------------------------------------------------------------------- topics
+
+  @Test
+  void aPatternTakesInNewTopicsAndTheyStartAtTheirBeginning() {
+    Call a = send(join("a").clearTopics().addPatterns("or*s").addExcluded("*.dead"));
+    commit();
+    assertThat(a.assigned()).hasSize(4);
+    Call poll = send(after("a", a).clearTopics().addPatterns("or*s").addExcluded("*.dead"));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 2), "orders.dead", 1));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 3), "organs", 2));
+    changed();
+    perform(coordinator.changed(view, now));
+    commit();
+    assertThat(poll.assignment().getAssignedList())
+        .filteredOn(each -> each.getTopic().equals("organs"))
+        .hasSize(2)
+        .allMatch(AssignedPartition::getFromStart);
+    assertThat(poll.assignment().getAssignedList())
+        .filteredOn(each -> each.getTopic().equals("orders"))
+        .hasSize(4)
+        .noneMatch(AssignedPartition::getFromStart);
+    assertThat(poll.assignment().getAssignedList())
+        .noneMatch(each -> each.getTopic().equals("orders.dead"));
+  }
+
+  @Test
+  void aPatternAmongTheNamesFindsWhatOtherPatternsExclude() {
+    topics.add(new ClusterTopics.Topic(new UUID(1, 2), "orders.billing.retry-1", 1));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 3), "orders.shipping.retry-1", 1));
+    changed();
+    Call a =
+        send(
+            join("a")
+                .clearTopics()
+                .addTopics("or*.billing.retry-?")
+                .addPatterns("or*")
+                .addExcluded("*.retry-?"));
+    commit();
+    assertThat(a.assignment().getAssignedList())
+        .extracting(AssignedPartition::getTopic)
+        .containsOnly("orders", "orders.billing.retry-1");
+  }
+
+  @Test
+  void newPartitionsAndTopicsNamedBeforeTheyExistedStartAtTheirBeginningTooWhileNobodyIsThere() {
+    send(join("a").addTopics("later"));
+    commit();
+    send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+    topics.set(0, new ClusterTopics.Topic(ORDERS, "orders", 6));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 5), "later", 1));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 6), "other", 1));
+    changed();
+    perform(coordinator.changed(view, now));
+    commit();
+    Call b = send(join("b").addTopics("later").addTopics("other"));
+    commit();
+    Map<String, Boolean> fromStart = new TreeMap<>();
+    b.assignment()
+        .getAssignedList()
+        .forEach(e -> fromStart.put(e.getTopic() + "-" + e.getPartition(), e.getFromStart()));
+    assertThat(fromStart)
+        .containsEntry("orders-3", false)
+        .containsEntry("orders-4", true)
+        .containsEntry("orders-5", true)
+        .containsEntry("later-0", true)
+        .containsEntry("other-0", false);
+  }
+
+  @Test
+  void aDeletedTopicIsNobodysAnyMore() {
+    Call a = joined("a");
+    Call poll = send(after("a", a));
+    topics.clear();
+    changed();
+    perform(coordinator.changed(view, now));
+    commit();
+    assertThat(poll.assigned()).isEmpty();
+    assertThat(entries.get(GROUP).topics()).isEmpty();
+  }
+
+  @Test
+  void aSubscriptionCanChange() {
+    topics.add(new ClusterTopics.Topic(new UUID(1, 2), "returns", 1));
+    changed();
+    Call a = joined("a");
+    Call next = send(after("a", a).clearTopics().addTopics("returns"));
+    commit();
+    assertThat(next.assignment().getAssignedList())
+        .extracting(AssignedPartition::getTopic)
+        .containsExactly("returns");
+    assertThat(next.assignment().getAssigned(0).getFromStart()).isFalse();
+  }
+
+  // ------------------------------------------------------------------------------------ fail-over
+
+  @Test
+  void anotherCoordinatorGivesEveryMemberAFullSessionAndMovesNothing() {
+    Call a = joined("a");
+    Call b = joined("b");
+    send(after("b", b));
+    now += 5900;
+    coordinator = new GroupCoordinator();
+    perform(coordinator.started(view, ++term, now));
+    pass(5900);
+    assertThat(entries.get(GROUP).epoch()).isEqualTo(102);
+    Call poll = send(after("a", a));
+    // 2 and 3 were b's when the old one went: a must say that it released them.
+    assertThat(poll.assigned()).containsExactly(0, 1);
+    pass(200);
+    assertThat(entries.get(GROUP).members()).containsOnlyKeys("a");
+  }
+
+  @Test
+  void whatWasBeingReleasedIsNotGivenAwayByTheNextCoordinator() {
+    Call a = joined("a");
+    Call b = joined("b");
+    coordinator = new GroupCoordinator();
+    perform(coordinator.started(view, ++term, now));
+    Call first = send(after("b", b));
+    assertThat(first.assigned()).isEmpty();
+    Call poll = send(after("b", first));
+    assertThat(poll.answer).isNull();
+    // a still holds all four.
+    Call told = send(after("a", a));
+    assertThat(told.assigned()).containsExactly(0, 1);
+    assertThat(poll.answer).isNull();
+    send(after("a", told));
+    assertThat(poll.assigned()).containsExactly(2, 3);
+  }
+
+  @Test
+  void whatWasHandedOverStaysWithItsNewOwnerWhenAnotherBrokerCoordinates() {
+    Call a = joined("a");
+    Call b = joined("b");
+    Call poll = send(after("b", b));
+    Call told = send(after("a", a));
+    send(after("a", told));
+    assertThat(poll.assigned()).containsExactly(2, 3);
+    // The entry still says that a releases them.
+    coordinator = new GroupCoordinator();
+    perform(coordinator.started(view, ++term, now));
+    assertThat(send(after("b", poll)).assigned()).containsExactly(2, 3);
+  }
+
+  @Test
+  void aRefusedClaimGetsAnEpochAboveTheFence() {
+    Call a = joined("a");
+    AssignedPartition first = a.assignment().getAssigned(0);
+    send(
+        after("a", a)
+            .addRefused(
+                RefusedClaim.newBuilder()
+                    .setTopicId(first.getTopicId())
+                    .setPartition(0)
+                    .setFenceEpoch(5000)));
+    commit();
+    MemberEntry member = entries.get(GROUP).members().get("a");
+    assertThat(member.target().get(new GroupPartition(ORDERS, 0))).isGreaterThan(5000);
+    assertThat(member.target().get(new GroupPartition(ORDERS, 1))).isEqualTo(101);
+    // And never goes back, though the index is lower.
+    joined("b");
+    assertThat(entries.get(GROUP).epoch()).isGreaterThan(5001);
+  }
+
+  // ------------------------------------------------------------------------------------------ time
+
+  /** A tick when it is due, which makes what follows known anew. */
+  private void tickWhenDue() {
+    now = coordinator.dueMillis();
+    perform(coordinator.tick(view, now));
+    commit();
+  }
+
+  @Test
+  void withoutMembersNothingIsEverDue() {
+    assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
+    joined("a");
+    send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+    tickWhenDue();
+    assertThat(entries.get(GROUP).members()).isEmpty();
+    assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
+  }
+
+  @Test
+  void dueAreTheEndOfAPollAndOfASession() {
+    Call a = joined("a");
+    long joinedAt = now;
+    assertThat(coordinator.dueMillis()).isEqualTo(joinedAt + 6000);
+    now += 300;
+    Call poll = send(after("a", a));
+    tickWhenDue();
+    assertThat(now).isEqualTo(joinedAt + 2300);
+    assertThat(poll.answer).isNotNull();
+    assertThat(coordinator.dueMillis()).isEqualTo(joinedAt + 6300);
+    now = joinedAt + 6299;
+    perform(coordinator.tick(view, now));
+    assertThat(proposals).isEmpty();
+    assertThat(coordinator.dueMillis()).isEqualTo(joinedAt + 6300);
+    tickWhenDue();
+    assertThat(entries.get(GROUP).members()).isEmpty();
+  }
+
+  @Test
+  void aReleaseThatMayTakeOnlySoLongIsDue() {
+    Call a = send(join("a").setReleaseTimeoutMillis(1500));
+    commit();
+    send(after("a", a).setReleaseTimeoutMillis(1500));
+    long begin = now;
+    Call b = joined("b");
+    Call poll = send(after("b", b));
+    GroupHeartbeatRequest.Builder still = after("a", a).setReleaseTimeoutMillis(1500);
+    send(still);
+    while (poll.answer == null && now < begin + 1500) {
+      tickWhenDue();
+    }
+    assertThat(now).isEqualTo(begin + 1500);
+    assertThat(poll.assigned()).containsExactly(2, 3);
+    perform(coordinator.tick(view, now));
+    assertThat(coordinator.dueMillis()).isGreaterThan(now);
+  }
+
+  @Test
+  void aProposalThatFailedIsDueAgainSoon() {
+    Call a = send(join("a"));
+    assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
+    proposals.remove();
+    perform(
+        coordinator.onProposalResult(
+            view, GROUP, ProposalResult.failed(ErrorCode.NOT_READY.toInfo("no majority")), now));
+    assertThat(proposals).isEmpty();
+    assertThat(coordinator.dueMillis()).isEqualTo(now + 100);
+    tickWhenDue();
+    assertThat(a.assigned()).hasSize(4);
+  }
+
+  @Test
+  void aHoldOfAGroupThatIsNotInTheLogIsForgottenWhenItEnds() {
+    Call call = new Call();
+    perform(
+        coordinator.delete(
+            view,
+            GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000).build(),
+            call,
+            now));
+    commit();
+    assertThat(coordinator.dueMillis()).isEqualTo(now + 1000);
+    tickWhenDue();
+    assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
+    // A stranger's heartbeat leaves nothing behind either.
+    assertThat(send(beat("a")).error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
+    assertThat(coordinator.dueMillis()).isLessThanOrEqualTo(now);
+    perform(coordinator.tick(view, now));
+    assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
+  }
+
+  // -------------------------------------------------------------------------------- administration
+
+  private Call reset(boolean force) {
+    Call call = new Call();
+    GroupResetRequest request =
+        GroupResetRequest.newBuilder().setGroup(GROUP).setForce(force).setHoldMillis(1000).build();
+    perform(coordinator.reset(view, request, call, now));
+    commit();
+    return call;
+  }
+
+  @Test
+  void aResetNamesTheMembersUnlessItIsForcedAndKeepsThemOutMeanwhile() {
+    Call a = joined("a");
+    Call rejected = reset(false);
+    assertThat(rejected.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
+    assertThat(rejected.text()).contains("billing has 1 members: a");
+    Call poll = send(after("a", a));
+    Call forced = reset(true);
+    GroupResetResponse done = (GroupResetResponse) forced.answer;
+    assertThat(done.getFenceEpoch()).isEqualTo(102);
+    assertThat(done.getRemovedList()).containsExactly("a");
+    assertThat(poll.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
+    assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
+    pass(1000);
+    Call back = joined("a");
+    assertThat(back.assignment().getAssigned(0).getClaimEpoch()).isEqualTo(103);
+  }
+
+  @Test
+  void aHoldEndsWhenTheToolSaysSo() {
+    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
+    assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
+    finished(101);
+    assertThat(joined("a").assigned()).hasSize(4);
+  }
+
+  @Test
+  void theEndOfOneResetLeavesTheHoldOfALaterOne() {
+    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
+    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(102);
+    finished(101);
+    assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
+    finished(102);
+    assertThat(joined("a").assigned()).hasSize(4);
+  }
+
+  private void finished(long fenceEpoch) {
+    Call call = new Call();
+    perform(
+        coordinator.reset(
+            view,
+            GroupResetRequest.newBuilder().setGroup(GROUP).setFinished(fenceEpoch).build(),
+            call,
+            now));
+    assertThat(call.error()).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void aDeletedGroupIsGoneFromTheLogAndItsFenceIsAboveEveryEpoch() {
+    joined("a");
+    send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+    Call call = new Call();
+    perform(
+        coordinator.delete(
+            view, GroupDeleteRequest.newBuilder().setGroup(GROUP).build(), call, now));
+    commit();
+    assertThat(((GroupDeleteResponse) call.answer).getFenceEpoch()).isEqualTo(103);
+    assertThat(entries).isEmpty();
+    Call unknown = new Call();
+    perform(coordinator.describe(view, GROUP, unknown, now));
+    assertThat(unknown.error()).isEqualTo(ErrorCode.UNKNOWN_GROUP);
+    assertThat(joined("b").assignment().getAssigned(0).getClaimEpoch()).isEqualTo(104);
+  }
+
+  @Test
+  void describeTellsWhoHasWhatAndWhatKeepsThem() {
+    Call a = joined("a");
+    MemberNote note =
+        MemberNote.newBuilder().setOffset(17).setSinceMillis(5000).setText("key is paused").build();
+    send(after("a", a).addNotes(note));
+    joined("b");
+    now += 700;
+    Call call = new Call();
+    perform(coordinator.describe(view, GROUP, call, now));
+    GroupDescribeResponse told = (GroupDescribeResponse) call.answer;
+    assertThat(told.getPhase()).isEqualTo(GroupPhase.PHASE_HANDING_OVER);
+    assertThat(told.getTopicsList()).hasSize(1);
+    GroupMemberInfo first = told.getMembers(0);
+    assertThat(first.getMember()).isEqualTo("a");
+    assertThat(first.getHost()).isEqualTo("1.2.3.4");
+    assertThat(first.getSilentMillis()).isEqualTo(700);
+    assertThat(first.getNotesList()).containsExactly(note);
+    assertThat(first.getHeldCount()).isEqualTo(4);
+    assertThat(told.getMembers(1).getPendingCount()).isEqualTo(2);
+    List<Effect> out = new ArrayList<>();
+    assertThat(coordinator.list(view, now, out).get(0).getMembers()).isEqualTo(2);
+  }
+
+  @Test
+  void whoWaitsIsToldWhenThisBrokerCoordinatesNoMore() {
+    Call a = joined("a");
+    Call poll = send(after("a", a));
+    Call joining = send(join("b"));
+    perform(coordinator.stopped());
+    assertThat(poll.error()).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(joining.error()).isEqualTo(ErrorCode.NOT_LEADER);
+  }
+
+  /** All subscriptions travel in one entry, and a frame takes only so much. */
+  @Test
+  void theSubscriptionsOfAGroupAreBoundedTogether() {
+    List<String> names = IntStream.range(0, 900).mapToObj(i -> "%0249d".formatted(i)).toList();
+    int members = 0;
+    Call last;
+    do {
+      last = send(join("m" + members++).addAllTopics(names));
+      commit();
+    } while (last.error() == ErrorCode.NONE && members < 100);
+    assertThat(last.error()).isEqualTo(ErrorCode.REJECTED);
+    assertThat(last.text()).contains("characters, the limit is 2097152");
+    assertThat(members).isEqualTo(10);
+    assertThat(joined("small").error()).isEqualTo(ErrorCode.NONE);
+    // Nor by a member that is in already.
+    assertThat(send(beat("small").addAllTopics(names)).error()).isEqualTo(ErrorCode.REJECTED);
+  }
+}

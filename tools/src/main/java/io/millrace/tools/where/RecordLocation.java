@@ -1,0 +1,31 @@
+package io.millrace.tools.where;
+
+import io.millrace.client.TopicPartition;
+import io.millrace.tools.UsageFailure;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** One record by its place, written {@code TOPIC/PARTITION/OFFSET}. */
+record RecordLocation(String topic, int partition, long offset) {
+
+  private static final Pattern FORM = Pattern.compile("([^/]+)/(\\d{1,9})/(\\d{1,18})");
+
+  static RecordLocation parse(String text) {
+    Matcher matcher = FORM.matcher(text);
+    if (!matcher.matches()) {
+      throw new UsageFailure(
+          "'" + text + "' is not TOPIC/PARTITION/OFFSET; write it as in orders/0/4711");
+    }
+    return new RecordLocation(
+        matcher.group(1), Integer.parseInt(matcher.group(2)), Long.parseLong(matcher.group(3)));
+  }
+
+  TopicPartition topicPartition() {
+    return new TopicPartition(topic, partition);
+  }
+
+  @Override
+  public String toString() {
+    return topic + "/" + partition + "/" + offset;
+  }
+}
