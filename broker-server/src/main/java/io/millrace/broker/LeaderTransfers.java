@@ -20,18 +20,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hands the leadership of partitions of this broker over, drained: the sequencer closes, what is in
- * flight commits, then the transfer begins. Otherwise a batch could be refused by the transfer and
- * a later one of the same producer be taken after it failed.
+ * Transfers partition leadership to other brokers. A transfer first rejects new writes and drains
+ * those in flight. Otherwise a failed transfer could reject one batch and then accept the same
+ * producer's next batch.
  *
- * <p>From {@link #start} on it also hands over everything while the disk hangs. Raft would let this
- * broker lead for ever: the others are a majority without it, and heartbeats need no disk. A state
- * machine that waits for the disk applies nothing; its partition goes without being drained.
+ * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
+ * leader, because heartbeats need no disk.
  *
- * <p>Owns: one thread, because JRaft's transfer takes the node's lock, which no leader holds while
- * it waits for the disk.
- *
- * <p>Threads: any.
+ * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
 final class LeaderTransfers implements AutoCloseable {
 
@@ -40,7 +36,7 @@ final class LeaderTransfers implements AutoCloseable {
   private static final long DRAIN_MILLIS = 3000;
   private static final long POLL_MILLIS = 5;
 
-  /** Longer than a drain, so that nothing is handed over twice at once. */
+  /** Exceeds the drain timeout, so that transfers of one partition do not overlap. */
   private static final long LOOK_MILLIS = DRAIN_MILLIS + 1000;
 
   private final int brokerId;
@@ -80,7 +76,7 @@ final class LeaderTransfers implements AutoCloseable {
     }
     int led = handOver(false).size();
     if (led > 0) {
-      LOG.warn("the disk hangs: {} leaders are handed over", led);
+      LOG.warn("The disk is hung; transferring leadership of {} partitions", led);
     }
   }
 
@@ -96,12 +92,16 @@ final class LeaderTransfers implements AutoCloseable {
       return CompletableFuture.completedFuture(
           new LeaderMover.Answer(
               false,
-              "broker " + move.to() + " is not connected to " + brokerId + ", or its disk hangs"));
+              "broker "
+                  + move.to()
+                  + " is not connected to "
+                  + brokerId
+                  + ", or its disk is hung"));
     }
     if (!replica.couldHandOverTo(move.to())) {
       return CompletableFuture.completedFuture(
           new LeaderMover.Answer(
-              false, "the replica on broker " + move.to() + " is behind, or does not run"));
+              false, "the replica on broker " + move.to() + " is lagging or offline"));
     }
     return transfer(partition, replica, move.to());
   }
@@ -113,8 +113,8 @@ final class LeaderTransfers implements AutoCloseable {
         .orTimeout(DRAIN_MILLIS, TimeUnit.MILLISECONDS)
         .handleAsync(
             (drained, failure) -> {
-              // While the disk hangs it may never drain. What is in flight has been in Raft's log
-              // for seconds, so the transfer refuses none of it, and retries find its outcome.
+              // With a hung disk the drain may never finish. The in-flight batches have long been
+              // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
               boolean ready = failure == null || !replicas.hanging().isEmpty();
               if (ready && replica.transferLeadership(to)) {
                 return new LeaderMover.Answer(true, "");
@@ -123,16 +123,13 @@ final class LeaderTransfers implements AutoCloseable {
               return new LeaderMover.Answer(
                   false,
                   failure == null
-                      ? "the Raft group refused the transfer"
-                      : "batches in flight were not committed within " + DRAIN_MILLIS + " ms");
+                      ? "the Raft group rejected the transfer"
+                      : "in-flight batches were not committed within " + DRAIN_MILLIS + " ms");
             },
             worker);
   }
 
-  /**
-   * Hands over everything that this broker leads before it stops, and waits until others lead or
-   * the time is up. Blocks.
-   */
+  /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   void handOverAll(long maxMillis) throws InterruptedException {
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     List<Partition> led = handOver(true);
@@ -140,10 +137,12 @@ final class LeaderTransfers implements AutoCloseable {
       TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
     }
     long kept = led.stream().filter(p -> p.leadingTerm() != 0).count();
-    LOG.info("handed over {} of {} leaders", led.size() - kept, led.size());
+    LOG.info("Transferred leadership of {} of {} partitions", led.size() - kept, led.size());
   }
 
-  /** Begins to hand over what has a successor; returns that. */
+  /**
+   * Starts a transfer for every led partition that has a successor, and returns those partitions.
+   */
   private List<Partition> handOver(boolean votes) {
     List<Partition> led = new ArrayList<>();
     for (Partition partition : partitions.all()) {
@@ -160,11 +159,10 @@ final class LeaderTransfers implements AutoCloseable {
   }
 
   /**
-   * A member that can lead at once, by chance: so not all go to the same broker, and a second try
-   * may find a better one.
+   * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry.
    *
-   * @param votes this broker can vote for it
-   * @return null if there is none, or it would not be elected
+   * @param canVote whether this broker can vote in the election
+   * @return the broker id, or null if no voter could be elected
    */
   private Integer successor(Replica replica, boolean votes) {
     List<Integer> members = replica.memberBrokers();

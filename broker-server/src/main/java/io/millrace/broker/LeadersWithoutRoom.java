@@ -5,35 +5,31 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Finds leaders whose log holds records that no majority has room for.
+ * Detects leaders that cannot commit because a majority of disks is full.
  *
- * <p>Disks can fill between a record and the news of it. The record then stands in front of all
- * that its leader appends later, also of what would make room, and a full disk could not be
- * emptied. Such a leader gives way: the others elect one that does not have the record, which was
- * never acknowledged.
+ * <p>A leader can append a record just before it learns that its followers are out of space. That
+ * record blocks all later entries, including the retention entries that would free space. The
+ * leader must step down, so that a replica without the unacknowledged record is elected.
  *
- * <p>Threads: one.
+ * <p>Not thread-safe.
  */
 final class LeadersWithoutRoom {
 
-  /** Followers that are only slow have answered by then. */
+  /** Long enough to rule out followers that are merely slow. */
   static final long PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   private static final long MOST_PATIENCE_NANOS = TimeUnit.MINUTES.toNanos(5);
 
-  /**
-   * @param appliedIndex that has not moved since
-   * @param patienceNanos doubled each time that giving way did not help
-   */
+  /** A stall at one applied index. The timeout doubles each time stepping down does not help. */
   private record Stuck(long appliedIndex, long sinceNanos, long patienceNanos) {}
 
   private final Map<String, Stuck> stuck = new HashMap<>();
 
   /**
-   * A look at one group; to be repeated every second or so.
+   * Checks one Raft group. Call this about once per second.
    *
-   * @param waits it leads, has entries under way, and no majority takes records
-   * @return true if it has to give way now
+   * @param blocked whether the replica is a leader with in-flight entries that no majority can
+   *     store
    */
   boolean look(String group, boolean waits, long appliedIndex, long nowNanos) {
     Stuck before = stuck.get(group);

@@ -24,7 +24,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
 
-/** The Raft groups of this broker, for {@link io.millrace.broker.cluster.MembershipDriver}. */
+/** Gives the membership driver access to the Raft groups on this broker. Thread-safe. */
 final class LocalGroups implements LedGroups {
 
   private final int brokerId;
@@ -37,8 +37,7 @@ final class LocalGroups implements LedGroups {
   private volatile boolean metadataMembersStay;
 
   /**
-   * @param mover hands partitions of this broker over, drained
-   * @param canLead whether another broker is up and its disk answers
+   * The {@code canLead} predicate tests whether another broker is up and its disk is responsive.
    */
   LocalGroups(
       int brokerId,
@@ -56,8 +55,8 @@ final class LocalGroups implements LedGroups {
   }
 
   /**
-   * While an operator recovers the metadata group nobody else changes its members: the target still
-   * names replicas that are about to be given up.
+   * Suspends membership changes of the metadata group during unsafe recovery, while its assignment
+   * still lists the lost replicas.
    */
   void keepMetadataMembers(boolean keep) {
     metadataMembersStay = keep;
@@ -70,7 +69,7 @@ final class LocalGroups implements LedGroups {
     }
     Replica replica = replicas.running(key.groupName());
     GroupMembers members = replica == null ? null : replica.groupMembers();
-    // One that nobody follows any more must not speak for the group.
+    // A leader without quorum contact may have been deposed.
     if (members == null || members.settled() && !replica.hasQuorumContact()) {
       return null;
     }
@@ -174,7 +173,7 @@ final class LocalGroups implements LedGroups {
     return CompletableFuture.completedFuture(
         replica != null && replica.transferLeadership(toBroker)
             ? ""
-            : "the metadata group refused the transfer");
+            : "the metadata group rejected the transfer");
   }
 
   @Override
@@ -194,7 +193,7 @@ final class LocalGroups implements LedGroups {
             .collect(Collectors.toMap(e -> e.getKey().groupName(), Map.Entry::getValue));
   }
 
-  /** What the change of a group's members does or waits for; empty if there is none. */
+  /** Returns the status of a group's membership change, or an empty string if there is none. */
   String progress(String group) {
     return progress.getOrDefault(group, "");
   }

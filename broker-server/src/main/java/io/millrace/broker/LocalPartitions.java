@@ -39,17 +39,15 @@ import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 
 /**
- * The partitions of this broker: their directories, their replicas, and the running {@link
- * Partition} objects by topic id.
+ * Creates and removes this broker's partition replicas for the reconciler, and looks up the {@link
+ * Partition} that serves a request. A restarted replica gets a new {@code Partition}.
  *
- * <p>Owns: which partition object serves requests. A replica that starts again gets a new one.
- *
- * <p>Threads: the methods of {@link LocalReplicas} on the reconciler's thread, {@link #find} on
- * any.
+ * <p>Threading: the {@link LocalReplicas} methods run on the reconciler thread. Lookups are
+ * thread-safe.
  */
 final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
-  /** New directories that wait for the disk together; the file system joins their syncs. */
+  /** Directories are created in parallel so that the file system can combine their fsyncs. */
   private static final int CREATE_THREADS = 8;
 
   private final int brokerId;
@@ -89,13 +87,15 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
     return serving.get(new LeaderDirectory.Key(topicId, partition));
   }
 
-  /** A client that asks in the wrong place is told the right one, if it is known. */
+  /**
+   * Builds the error for a partition that is not served here, with a leader hint if one is known.
+   */
   @Override
   public ErrorInfo explainMissing(UUID topicId, int partition) {
     TopicEntry topic = metadata.state().topic(topicId);
     if (topic == null) {
       return ErrorCode.UNKNOWN_TOPIC.toInfo(
-          "topic id " + topicId + " is not known here: it was deleted, or was never created");
+          "topic id " + topicId + " is unknown: the topic was deleted or never existed");
     }
     if (topic.partition(partition) == null) {
       return ErrorCode.UNKNOWN_PARTITION.toInfo(
@@ -112,9 +112,9 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
           topic.name()
               + "-"
               + partition
-              + " has no leader that broker "
+              + " has no known leader and is offline on broker "
               + brokerId
-              + " knows of, and is not open here; `cluster status` says why");
+              + "; see `cluster status`");
     }
     return ErrorCode.NOT_LEADER
         .toInfo(topic.name() + "-" + partition + " is not led by broker " + brokerId)
@@ -123,7 +123,7 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
         .build();
   }
 
-  /** Topic name of a group, or null if it is no partition's. */
+  /** Returns the topic name of a Raft group, or null if the group is not a local partition. */
   String topicOf(String groupName) {
     return topicNames.get(groupName);
   }
@@ -133,13 +133,11 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
     return List.copyOf(serving.values());
   }
 
-  /** The partition of a replica's group, or null while it does not serve. */
+  /** Returns the partition of a Raft group, or null if its replica is not running. */
   Partition byGroup(String groupName) {
     ReplicaId id = idOf(groupName);
     return id == null ? null : find(id.topicId(), id.partition());
   }
-
-  // ------------------------------------------------------------------------------- LocalReplicas
 
   @Override
   public Set<ReplicaId> running() {
@@ -167,11 +165,11 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public void createDirectory(ReplicaId id) throws IOException {
     if (id.idx() > 0) {
-      // Before there is a directory: without this note it would look like that of a founder.
+      // Persist this first. Otherwise the empty directory would look like an initial voter's.
       votes.saveHealth(
           id.groupName(),
           StoredHealth.STORED_JOINS,
-          "it joins the partition and is not filled yet");
+          "joining the partition; the log has not been copied yet");
     }
     directories.create(id);
   }
@@ -218,17 +216,22 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
             () -> changed.accept(id.groupName())));
   }
 
-  /** Told the group, on a thread of Raft, whose log start moved or who closed a segment. */
+  /**
+   * Sets a listener that receives the Raft group name when a log start offset advances or a segment
+   * rolls. It runs on Raft threads.
+   */
   void onChange(Consumer<String> listener) {
     changed = listener;
   }
 
-  /** The replica of a group, or null if this broker has started none. */
+  /** Returns the local replica of a Raft group, or null if none was started. */
   ReplicaId idOf(String groupName) {
     return started.get(groupName);
   }
 
-  /** Every replica that this broker has started, running or not, by its group. */
+  /**
+   * Returns all started replicas by Raft group name, including those that are currently offline.
+   */
   Map<String, ReplicaId> startedByGroup() {
     return Map.copyOf(started);
   }
@@ -280,14 +283,14 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (partition != null && metadata.state().topic(id.topicId()) == null) {
       partition.removed();
     } else if (partition != null) {
-      partition.shutDown(); // Others have it, so clients shall look for them.
+      partition.shutDown(); // The topic still exists, so redirect clients to other replicas.
     }
     replicas.stop(id.groupName()).join();
   }
 
   /**
-   * The last step. The group's name carries the topic's id, so it never comes back and its votes
-   * may go; and on a full disk they can perhaps be stored only when the files have gone.
+   * Deletes the hard state. This comes last because, on a full disk, the update may succeed only
+   * after the log files are deleted.
    */
   private void forget(ReplicaId id) throws IOException {
     votes.remove(id.groupName());
@@ -298,7 +301,7 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public void discard(ReplicaId id) throws IOException {
     if (directories.state(id) == DirectoryState.FOREIGN) {
-      // A later one has its place already, so nothing of this one is left but what is moved away.
+      // A newer replica owns the directory. Only finish any interrupted deletion.
       directories.deleteMoved(id);
       return;
     }
@@ -317,7 +320,7 @@ final class LocalPartitions implements LocalReplicas, PartitionLookup {
       votes.saveHealth(
           id.groupName(),
           StoredHealth.STORED_NO_VOTE,
-          "its directory was missing or empty, or did not say whose it is");
+          "the replica directory or its identity file was missing or corrupt");
     }
     directories.create(id);
     return true;

@@ -24,25 +24,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Looks after the begin of every log of this broker, at intervals and when one has changed: where
- * this broker leads, records past the topic's limits go; on every replica, the files below the log
- * start go. Limits, and the size and age of segments, are read from the metadata at each look.
+ * Enforces retention, periodically and whenever a log changes. Leaders advance the replicated log
+ * start offset according to the topic's limits. Every replica then deletes its segments below that
+ * offset. Each check also applies the current topic settings. A failed check is retried at the next
+ * interval.
  *
- * <p>Owns: one thread, because the work is deleting files, and one log's disk never stops another
- * log's records.
- *
- * <p>Threads: {@link #wake} from any, without blocking.
- *
- * <p>Errors: a failed look is repeated at the next interval, and told when the reason is new.
+ * <p>Threading: checks run on one dedicated thread. {@link #wake} is thread-safe and non-blocking.
  */
 final class RetentionDriver implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(RetentionDriver.class);
 
-  /** Of a topic with a limit in bytes, so much of it may wait to be deleted. */
+  /** Files awaiting deletion may occupy 1/20 of a partition's size limit. */
   private static final int WAITING_PARTS = 20;
 
-  /** Of the metadata's log so much stays, for brokers that were away; others are refilled. */
+  /** Metadata log retained for lagging brokers. Brokers that are further behind must resync. */
   private static final long METADATA_BYTES = 64L << 20;
 
   private static final long METADATA_BYTES_WHEN_LOW = 1;
@@ -58,10 +54,10 @@ final class RetentionDriver implements AutoCloseable {
   private final LeadersWithoutRoom withoutRoom = new LeadersWithoutRoom();
   private final Set<String> woken = ConcurrentHashMap.newKeySet();
 
-  /** Groups with a file that is to be deleted before the next look at all. */
+  /** Raft groups with a file deletion due before the next periodic check. */
   private final Set<String> due = ConcurrentHashMap.newKeySet();
 
-  /** Reason of the last failed look by group; the driver's thread. */
+  /** The last error per replica, to avoid logging it repeatedly. */
   private final Map<String, String> failures = new ConcurrentHashMap<>();
 
   RetentionDriver(
@@ -99,7 +95,7 @@ final class RetentionDriver implements AutoCloseable {
     lookAtMetadata();
   }
 
-  /** All that the metadata's log says is in its checkpoints too; without this it only grows. */
+  /** Trims the metadata log, whose entire state is also in its checkpoints. */
   private void lookAtMetadata() {
     Replica replica = replicas.running(MetadataGroup.NAME);
     if (replica == null) {
@@ -117,12 +113,12 @@ final class RetentionDriver implements AutoCloseable {
     }
   }
 
-  /** Looks at one log soon. */
+  /** Schedules an immediate check of one Raft group. */
   void wake(String group) {
     later(woken, group, 0);
   }
 
-  /** Looks once more after a time; of several wishes in one set the first counts. */
+  /** Schedules a check unless the group is already in {@code waiting}. */
   private void later(Set<String> waiting, String group, long delayMillis) {
     if (!waiting.add(group)) {
       return;
@@ -141,7 +137,7 @@ final class RetentionDriver implements AutoCloseable {
           delayMillis,
           TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
-      LOG.debug("{}: no look, the broker stops", group, e);
+      LOG.debug("Skipping the retention check of {} during shutdown", group, e);
     }
   }
 
@@ -155,7 +151,7 @@ final class RetentionDriver implements AutoCloseable {
       }
       if (withoutRoom.look(
           group, partition.waitsForRoom(), replica.appliedIndex(), System.nanoTime())) {
-        replica.giveWay("its log holds records that no majority of the disks has room for");
+        replica.giveWay("a majority of the replicas has no disk space for the uncommitted records");
         return;
       }
       if (!replica.checkBegin()) {
@@ -182,17 +178,16 @@ final class RetentionDriver implements AutoCloseable {
   private void failed(String group, Throwable cause) {
     String reason = String.valueOf(cause.getMessage());
     if (!reason.equals(failures.put(group, reason))) {
-      LOG.warn("{}: files that nobody needs stay for now: {}", group, reason, cause);
+      LOG.warn("{}: retention check failed and will be retried: {}", group, reason, cause);
     }
   }
 
   static DeleteDelay delayFor(
       TopicSettings settings, long deleteDelayMillis, DiskSpace.Level level) {
     if (level != DiskSpace.Level.ROOMY) {
-      return new DeleteDelay(deleteDelayMillis, 0); // Whoever deletes now needs the room now.
+      return new DeleteDelay(deleteDelayMillis, 0); // Free the space as soon as possible.
     }
-    // What waits takes the room that the smaller one of two limits speaks of, and that are the
-    // retention bytes: a topic's settings are refused otherwise (TopicSettingsRules).
+    // Use the smaller limit. Validation ensures that this is the retention size if both are set.
     long limit =
         settings.getRetentionBytes() == 0
             ? settings.getMaxPartitionBytes()
@@ -200,7 +195,7 @@ final class RetentionDriver implements AutoCloseable {
     return new DeleteDelay(deleteDelayMillis, limit == 0 ? Long.MAX_VALUE : limit / WAITING_PARTS);
   }
 
-  /** Returns when no look is running any more, or after some seconds. */
+  /** Stops the thread, waiting up to ten seconds for a running check. */
   @Override
   public void close() {
     partitions.onChange(group -> {});
@@ -208,7 +203,7 @@ final class RetentionDriver implements AutoCloseable {
     try {
       if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
         LOG.warn(
-            "deleting files takes longer than {} ms; the broker stops beside it", CLOSE_MILLIS);
+            "Retention is still deleting files after {} ms; continuing shutdown", CLOSE_MILLIS);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

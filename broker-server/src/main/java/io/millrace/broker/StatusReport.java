@@ -39,15 +39,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What a broker says of itself and its replicas.
+ * Collects the replica states and gauges for a broker status response.
  *
- * <p>Threads: any; takes locks of the Raft nodes, so not for event loops.
+ * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
  */
 final class StatusReport implements BrokerStatusHandler.Source {
 
   private static final Logger LOG = LoggerFactory.getLogger(StatusReport.class);
 
-  /** Of the groups that retention overtakes first: a broker can have thousands. */
+  /** Only the consumer groups closest to losing records to retention get their own gauge. */
   static final int MOST_GROUP_GAUGES = 100;
 
   static final String RETENTION_LEFT = "groups.retention.left.millis";
@@ -171,8 +171,8 @@ final class StatusReport implements BrokerStatusHandler.Source {
     try {
       segments = log.segments();
     } catch (IOException | LogDamagedException e) {
-      // A damaged segment is shown by the replica's health; what is known of the others is above.
-      LOG.warn("{}: its segments cannot be listed", log.directory(), e);
+      // The replica's health already reports corruption, so only omit the segment list.
+      LOG.warn("Failed to list the segments in {}", log.directory(), e);
       return;
     }
     for (SegmentSummary segment : segments) {
@@ -194,7 +194,7 @@ final class StatusReport implements BrokerStatusHandler.Source {
     String report = log.recovery().oneLine();
     return view.refilledBecause().isEmpty()
         ? report
-        : report + "; was refilled: " + view.refilledBecause();
+        : report + "; repaired after: " + view.refilledBecause();
   }
 
   private static ReplicaHealth health(StoredHealth health) {
@@ -246,14 +246,14 @@ final class StatusReport implements BrokerStatusHandler.Source {
     gauges.add(gauge("clock.off.millis", environment.clock().offMillis(), 0));
     gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
     Runtime jvm = Runtime.getRuntime();
-    // Garbage included: what would be left after a collection is not known without one.
+    // Includes uncollected garbage.
     gauges.add(gauge("jvm.heap.bytes", jvm.totalMemory() - jvm.freeMemory(), jvm.maxMemory()));
     addRetention(groupRetention.leftMillis(), gauges);
     environment.counters().snapshot().forEach((name, value) -> gauges.add(gauge(name, value, 0)));
     return gauges;
   }
 
-  /** How long until retention overtakes each group, and the first of them; -1 = none. */
+  /** Adds the time until retention overtakes each consumer group, and the minimum (-1 if none). */
   static void addRetention(Map<String, Long> leftMillis, List<Gauge> gauges) {
     List<Map.Entry<String, Long>> soonest =
         leftMillis.entrySet().stream()

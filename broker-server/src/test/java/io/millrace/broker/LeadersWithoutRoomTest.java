@@ -10,7 +10,7 @@ class LeadersWithoutRoomTest {
   private final LeadersWithoutRoom leaders = new LeadersWithoutRoom();
 
   @Test
-  void whoCommitsNothingForAWhileGivesWay() {
+  void stepsDownAfterTimeoutWithoutProgress() {
     assertThat(leaders.look("a", true, 7, 0)).isFalse();
     assertThat(leaders.look("b", true, 7, PATIENCE_NANOS - 1)).isFalse();
     assertThat(leaders.look("a", true, 7, PATIENCE_NANOS - 1)).isFalse();
@@ -18,16 +18,16 @@ class LeadersWithoutRoomTest {
   }
 
   @Test
-  void whoGoesOnStays() {
+  void keepsLeaderThatMakesProgress() {
     for (int i = 0; i < 10; i++) {
       assertThat(leaders.look("a", true, i, i * PATIENCE_NANOS)).isFalse();
     }
     assertThat(leaders.look("a", false, 9, 20 * PATIENCE_NANOS)).isFalse();
   }
 
-  /** Where nobody else can lead either, readers shall not be disturbed every few seconds. */
+  /** Frequent restarts would disrupt readers when no other replica can lead either. */
   @Test
-  void whereItDoesNotHelpItIsTriedMoreSeldom() {
+  void backsOffIfSteppingDownDoesNotHelp() {
     int times = 0;
     for (int second = 0; second < 3600; second++) {
       times += leaders.look("a", true, 7, second * 1_000_000_000L) ? 1 : 0;

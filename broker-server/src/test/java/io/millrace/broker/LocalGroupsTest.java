@@ -34,9 +34,9 @@ class LocalGroupsTest {
 
   @TempDir Path directory;
 
-  /** Without it a change of members in an idle group can wait for ever. */
+  /** Without the extra entry, a membership change in an idle group can stall forever. */
   @Test
-  void aNudgeAppendsToThePartitionThatAReplicaHasMade() throws Exception {
+  void nudgeAppendsEntry() throws Exception {
     Map<LeaderDirectory.Key, Partition> serving = new ConcurrentHashMap<>();
     PartitionMachines machines =
         new PartitionMachines(

@@ -1,12 +1,14 @@
 package io.millrace.broker.raft;
 
 /**
- * What each group that this broker leads may have on its way to one follower. JRaft bounds that per
- * group only, and every request is a copy on the heap until it is answered: a follower that comes
- * back makes all groups send at once, and a hundred groups could ask for gigabytes.
+ * Limits the AppendEntries requests that one Raft group may have in flight to one follower.
  *
- * @param messages requests without an answer
- * @param bodyBytes of one request; one batch goes whatever its size
+ * <p>Each request holds a heap copy of its entries until the response arrives, and JRaft has only a
+ * per-group limit. When a follower returns, all groups replicate to it at once, so the limit must
+ * shrink as the number of groups grows.
+ *
+ * @param messages maximum number of in-flight requests
+ * @param bodyBytes maximum request size; a single larger batch is still sent
  */
 record CatchUpMemory(int messages, int bodyBytes) {
 
@@ -16,12 +18,11 @@ record CatchUpMemory(int messages, int bodyBytes) {
   private static final int LEAST_MESSAGES = 2;
   private static final int LEAST_BODY_BYTES = 64 << 10;
 
-  /** Of the heap, for all followers together. */
+  /** All windows together may use a quarter of the heap. */
   private static final int SHARE_OF_HEAP = 4;
 
   /**
-   * @param led groups that this broker leads
-   * @param followers of each of them
+   * Divides the budget among the groups this broker leads, each with {@code followers} followers.
    */
   static CatchUpMemory of(long maxHeapBytes, int led, int followers) {
     long each = maxHeapBytes / SHARE_OF_HEAP / Math.max(1, (long) led * followers);

@@ -15,12 +15,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides when a replica writes a checkpoint, and writes it.
+ * Writes a checkpoint of a replica's state machine after a configured number of bytes or interval.
  *
- * <p>Threads: the group's FSM thread, between two runs of entries.
+ * <p>Threading: runs on the group's state machine thread, between batches of applied entries.
  *
- * <p>Durability: the log is fdatasynced up to the checkpoint's index first, under every fsync
- * policy, so that a checkpoint beyond the log can only mean damage.
+ * <p>Durability: the log is fsynced up to the checkpoint index first, under every fsync policy. A
+ * checkpoint beyond the end of the log therefore always indicates corruption.
  */
 final class Checkpointer {
 
@@ -64,7 +64,7 @@ final class Checkpointer {
     this.lastMillis = clockMillis.getAsLong();
   }
 
-  /** A run of entries was applied; writes a checkpoint if it is time. */
+  /** Records applied entries and writes a checkpoint if one is due. */
   void applied(long index, long term, long bytes) {
     bytesSince += bytes;
     if (bytesSince >= settings.checkpointBytes()
@@ -74,38 +74,38 @@ final class Checkpointer {
   }
 
   /**
-   * Sees to it that there is a checkpoint at or above an index, at most the one applied last.
+   * Ensures that a checkpoint covers {@code index}, which must already be applied.
    *
-   * @return false if there cannot be one yet, or no more
+   * @return false if no such checkpoint can be written now
    */
   boolean reach(long index, long appliedIndex, long appliedTerm) {
     if (store.newestIndex() < index) {
-      // Whatever the disk: this is what makes room.
+      // Write even on a full disk: the checkpoint allows segments to be deleted.
       writeNow(appliedIndex, appliedTerm);
     }
     return !stopped && store.newestIndex() >= index;
   }
 
-  /** No checkpoint may be written any more. */
+  /** Disables further checkpoints. */
   void stop() {
     stopped = true;
   }
 
-  /** The replica ends: what was applied since the last checkpoint need not be replayed. */
+  /** Writes a final checkpoint to shorten the replay at the next start. */
   void shutdown(long index, long term) {
     write(index, term);
   }
 
   private void write(long index, long term) {
     if (diskSpace.level() == DiskSpace.Level.CRITICAL) {
-      return; // The next start reads more of the log instead; what is left is for making room.
+      return; // Keep the remaining space for retention. The next start replays more of the log.
     }
     writeNow(index, term);
   }
 
   private void writeNow(long index, long term) {
-    // A majority can commit an entry that this replica's own log thread has not written yet; then
-    // the next run of entries is soon enough.
+    // A majority can commit an entry before the local log has written it. In that case, wait for
+    // the next batch of entries.
     if (stopped || index <= lastIndex || log.lastIndex() < index || log.termAt(index) != term) {
       return;
     }
@@ -122,7 +122,7 @@ final class Checkpointer {
       lastIndex = index;
       lastMillis = clockMillis.getAsLong();
       bytesSince = 0;
-      LOG.debug("{}: checkpoint at {}", group, index);
+      LOG.debug("{}: wrote checkpoint at index {}", group, index);
     } catch (IOException | RuntimeException e) {
       stopped = true;
       onFailure.accept(e);

@@ -15,53 +15,55 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Shortens the election timeout where it is known that nobody leads: of the groups that a dead
- * broker led, of replicas that start, and of leaderless groups when a broker comes back. Raft stays
- * as it is: a follower still asks with a pre-vote, and others that hear the old leader still
- * refuse.
+ * Shortens the election timeout of Raft groups that are believed to have no leader: when the
+ * leader's broker fails, when a replica starts, and when a broker returns. Safety is unaffected:
+ * candidates still need a pre-vote (Raft dissertation, section 9.6), which followers of a live
+ * leader reject.
  *
- * <p>Split votes are avoided by rank: all replicas forget the leader equally early, so that they
- * grant a pre-vote, but the one of rank 0 asks first and each further one later. With many groups
- * the timeouts grow, so that elections come one after the other and not all at the same moment.
+ * <p>Ranks prevent split votes. All replicas time out together, so that they grant pre-votes, but
+ * rank 0 campaigns first. Timeouts also grow with the number of groups, to spread the elections
+ * over time.
  *
- * <p>Owns: its scheduler. Threads: {@link #leaderDown} and {@link #leaderUp} from any thread, never
- * blocking; the work takes locks of nodes and runs on the scheduler.
+ * <p>Threading: methods may be called from any thread and do not block. Work that takes node locks
+ * runs on the scheduler, which this class owns.
  */
 final class FastElections implements AutoCloseable {
 
-  /** Enough for a heartbeat that is on its way from a leader that lives after all. */
+  /** Long enough for an in-flight heartbeat from a live leader to arrive. */
   private static final int FIRST_TIMEOUT_MILLIS = 60;
 
-  /** What one more election costs the broker, about. */
+  /** Approximate cost of one election. */
   private static final int MILLIS_PER_GROUP = 2;
 
-  /** Longer than a pre-vote and a vote need, so that a lower rank is done before. */
+  /** Long enough for the previous rank to complete a pre-vote and a vote. */
   private static final int RANK_DELAY_MILLIS = 200;
 
   /**
-   * Where votes take longer than that, followers depose each other's candidates. So their patience
-   * doubles after each such time without a leader.
+   * The rank delay doubles after each such interval without a leader. Otherwise candidates with
+   * slow disks would keep deposing each other.
    */
   private static final int PATIENCE_MILLIS = 1000;
 
-  /** With more, the next doubling would come before the first try, and nobody would ask. */
+  /** A longer delay would be reset by the next doubling before any replica campaigned. */
   private static final int MAX_DOUBLINGS = 3;
 
-  /** A replica that starts gives the leader time to find it. */
+  /** Gives an existing leader time to contact a replica that has just started. */
   private static final int START_TIMEOUT_MILLIS = 300;
 
   private static final int NOBODY = 0;
   private static final int CHECK_MILLIS = 100;
 
-  /** Then the groups go back to their own timeouts, whatever is the reason. */
+  /** After this time a group returns to its configured election timeout. */
   private static final int GIVE_UP_MILLIS = 8000;
 
   private static final Logger LOG = LoggerFactory.getLogger(FastElections.class);
 
   /**
-   * @param doublings of its patience, 0 to begin with
-   * @param settled there is a leader. It can be deposed at once by another one's late candidacy,
-   *     and may be the only one that can win: then the replica hurries again
+   * The fast election state of one replica.
+   *
+   * @param doublings how often the rank delay has doubled
+   * @param settled whether a leader is known. The entry is kept because a late candidate can still
+   *     depose that leader.
    */
   private record Hurry(
       int deadBroker,
@@ -91,12 +93,12 @@ final class FastElections implements AutoCloseable {
     this.scheduler = scheduler;
   }
 
-  /** This broker seems dead: the groups that it led, or that have no leader now, shall elect. */
+  /** Starts fast elections in the groups that the failed broker led, and in leaderless groups. */
   void leaderDown(int brokerId) {
     run(() -> hurry(brokerId, FIRST_TIMEOUT_MILLIS));
   }
 
-  /** It was not dead, or is back: groups that wait for a majority may have one now. */
+  /** Starts fast elections in leaderless groups, which may have a quorum again. */
   void leaderUp(int brokerId) {
     run(
         () -> {
@@ -105,9 +107,7 @@ final class FastElections implements AutoCloseable {
         });
   }
 
-  /**
-   * A replica that starts usually finds a leader; if not, it need not wait long for an election.
-   */
+  /** Lets a newly started voter campaign early if no leader contacts it. */
   void started(Replica replica) {
     run(
         () ->
@@ -121,7 +121,7 @@ final class FastElections implements AutoCloseable {
     try {
       scheduler.execute(task);
     } catch (RejectedExecutionException e) {
-      LOG.debug("no early election, the broker stops", e);
+      LOG.debug("Skipping fast election during shutdown", e);
     }
   }
 
@@ -135,10 +135,10 @@ final class FastElections implements AutoCloseable {
         affected.add(replica);
       }
     }
-    // The same order on every broker, so that the replicas of a group are ready together.
+    // Use the same order on every broker, so that the replicas of a group time out together.
     affected.sort(Comparator.comparing(Replica::name));
     if (!affected.isEmpty()) {
-      LOG.info("{} groups without a leader elect early", affected.size());
+      LOG.info("Starting fast elections in {} leaderless Raft groups", affected.size());
     }
     hurry(affected, deadBroker, firstTimeoutMillis);
   }
@@ -161,12 +161,12 @@ final class FastElections implements AutoCloseable {
     }
   }
 
-  /** Differs from group to group, so that the load of a dead broker is shared. */
+  /** Ranks vary by group, to spread the failed broker's leaderships over the survivors. */
   private static int rank(Replica replica, int deadBroker) {
     List<Integer> survivors = new ArrayList<>(replica.memberBrokers());
     survivors.remove(Integer.valueOf(deadBroker));
     if (survivors.isEmpty()) {
-      return 0; // A group of replicas of that very broker: nothing helps but its return.
+      return 0; // The failed broker is the only voter.
     }
     int first = Math.floorMod(replica.name().hashCode(), survivors.size());
     return Math.floorMod(survivors.indexOf(replica.brokerId()) - first, survivors.size());
@@ -197,7 +197,7 @@ final class FastElections implements AutoCloseable {
   }
 
   private static Hurry morePatient(Replica replica, Hurry hurry, long now) {
-    // From its own turn on: many groups must not all ask again in the same moment.
+    // Measure from this group's own timeout, so that retries stay staggered.
     long sinceTurn =
         TimeUnit.NANOSECONDS.toMillis(now - hurry.sinceNanos()) - hurry.timeoutMillis();
     int doublings = (int) Math.min(MAX_DOUBLINGS, Math.max(0, sinceTurn) / PATIENCE_MILLIS);
@@ -212,7 +212,7 @@ final class FastElections implements AutoCloseable {
   private static boolean isSettled(Replica replica, Hurry hurry) {
     int leader = replica.leader();
     return (leader != NOBODY && leader != hurry.deadBroker())
-        // A short timeout also means a short lease, so a leader must not keep it.
+        // A short election timeout also shortens the lease, so a leader must not keep it.
         || replica.isLeader();
   }
 

@@ -4,12 +4,13 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import java.util.List;
 
 /**
- * Who is in a group, as its leader sees it.
+ * The configuration of a Raft group, as seen by its leader.
  *
- * @param term in which it leads
- * @param index of the configuration entry, whose own term can be an older one
- * @param settled the configuration is committed and no stage of a longer change; only then may
- *     another change begin, or something be concluded from who is not in it
+ * @param term the leader's term
+ * @param index log index of the configuration entry
+ * @param entryTerm term of the configuration entry
+ * @param settled whether the configuration is committed and not joint. Only then may another change
+ *     begin, or an absent replica be treated as removed.
  */
 public record GroupMembers(
     long term,

@@ -13,14 +13,13 @@ import java.util.Map;
 public final class JRaftRuntime {
 
   /**
-   * Read by static initialisers of JRaft, so they must be set before its first class loads. A value
-   * given on the command line wins.
+   * JRaft reads these in static initializers, so they must be set before its classes load. Values
+   * from the command line take precedence.
    */
   private static final Map<String, String> PROPERTIES =
       Map.of(
-          // No cache of buffers for entries. Its limit holds for buffers that come back on the
-          // thread that took them; ours mostly come back on another one, and those are kept without
-          // any limit: a follower that catches up filled the leader's heap.
+          // Disable JRaft's buffer pool. It is unbounded for buffers released on another thread, so
+          // a follower catching up could exhaust the leader's heap.
           "jraft.max_collector_size_per_thread", "0",
           "com.google.protobuf.use_unsafe_pre22_gencode", "true");
 
@@ -45,7 +44,7 @@ public final class JRaftRuntime {
     InPlaceOfJRaft.check();
   }
 
-  /** JRaft refuses to start a node whose endpoint no server serves; ours are symbolic. */
+  /** Registers a symbolic endpoint. JRaft does not start a node whose endpoint is unknown. */
   static void registerEndpoint(Endpoint endpoint) {
     NodeManager.getInstance().addAddress(endpoint);
   }

@@ -6,8 +6,8 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 
 /**
- * The log as JRaft sees it: with entries that are not in the files yet, and without those that are
- * still in them and were given up. JRaft 1.4.1 has no accessor for it.
+ * Gives access to a node's {@link LogManager}, for which JRaft 1.4.1 has no getter. Unlike the
+ * segment files, it reflects appends and truncations that are still queued.
  */
 final class LogOfNode {
 
@@ -20,11 +20,11 @@ final class LogOfNode {
       return MethodHandles.privateLookupIn(NodeImpl.class, MethodHandles.lookup())
           .findVarHandle(NodeImpl.class, "logManager", LogManager.class);
     } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("this is not JRaft 1.4.1: its node has no log manager", e);
+      throw new IllegalStateException("NodeImpl.logManager not found; JRaft 1.4.1 is required", e);
     }
   }
 
-  /** Of a node that was initialised; its methods may be called by any thread. */
+  /** Returns the thread-safe log manager of an initialized node. */
   static LogManager of(NodeImpl node) {
     return (LogManager) LOG_MANAGER.get(node);
   }

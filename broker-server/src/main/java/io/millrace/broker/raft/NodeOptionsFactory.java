@@ -6,23 +6,20 @@ import com.alipay.sofa.jraft.option.ReadOnlyOption;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
 
 /**
- * Every option of JRaft, in one place, each with its reason. A test fails when JRaft grows an
- * option that is not decided here.
+ * Sets every JRaft option explicitly and documents the choice. A test fails if a JRaft upgrade adds
+ * an option that is not set here.
  */
 final class NodeOptionsFactory {
 
-  /**
-   * A follower asks for an election after this time plus up to {@link #MAX_ELECTION_DELAY_MILLIS}.
-   */
+  /** Upper bound of the random delay added to the election timeout. */
   static final int MAX_ELECTION_DELAY_MILLIS = 300;
 
-  /** Instead of it while the failure detector hurries an election; ranks keep votes apart then. */
+  /** The random delay during a fast election, where ranks already prevent split votes. */
   static final int HURRIED_ELECTION_DELAY_MILLIS = 20;
 
   /**
-   * Heartbeats per election timeout. The timeout is the fallback for what nothing faster notices,
-   * so four are enough: a follower misses three before it asks for an election, and a leader's
-   * lease of four fifths of the timeout is renewed three times before it ends.
+   * Heartbeats per election timeout. Four suffice because the failure detector normally reacts
+   * first. The leader lease (80% of the timeout) still spans three heartbeats.
    */
   private static final int HEARTBEAT_FACTOR = 4;
 
@@ -30,36 +27,35 @@ final class NodeOptionsFactory {
 
   private NodeOptionsFactory() {}
 
-  /** Sets everything but what belongs to one group: storages, state machine, configuration. */
+  /** Sets the options common to all groups. The caller adds storage, state machine and members. */
   static void apply(GroupNodeOptions options, RaftSettings settings) {
     options.setElectionTimeoutMs(settings.electionTimeoutMillis());
-    // Priorities delay a failover by one or two timeouts while they decay; leaders are balanced by
-    // transfer instead.
+    // Priority decay would delay failover. Leaders are balanced by leadership transfer instead.
     options.setElectionPriority(-1);
     options.setDecayPriorityGap(10);
     // A lease shorter than the election timeout absorbs clock drift.
     options.setLeaderLeaseTimeRatio(80);
-    // Checkpoints are ours; JRaft's own snapshots would truncate its view of the log.
+    // Periodic JRaft snapshots would truncate its view of the log. Checkpointer replaces them.
     options.setSnapshotIntervalSecs(0);
     options.setSnapshotLogIndexMargin(0);
     options.setSnapshotTempUri(null);
     options.setSnapshotThrottle(null);
     options.setFilterBeforeCopyRemote(false);
-    // In entries, each of which is a batch of up to a mebibyte.
+    // Measured in entries; each entry is a whole record batch.
     options.setCatchupMargin(20);
     options.setDisableCli(true);
     options.setEnableMetrics(false);
-    // RaftTimers has one timer for all groups, whatever these say.
+    // RaftTimers uses one timer for all groups, regardless of these options.
     options.setSharedTimerPool(true);
     options.setSharedElectionTimer(true);
     options.setSharedVoteTimer(true);
     options.setSharedStepDownTimer(true);
     options.setSharedSnapshotTimer(true);
     options.setTimerPoolSize(4);
-    // Neither is used: no JRaft server runs.
+    // Unused: the broker runs no JRaft RPC server.
     options.setCliRpcThreadPoolSize(1);
     options.setRaftRpcThreadPoolSize(1);
-    // A pool per group that nothing runs on, see PeerRpcClient; so it never starts a thread.
+    // PeerRpcClient bypasses this pool, so it never starts a thread.
     options.setRpcProcessorThreadPoolSize(1);
     options.setEnableRpcChecksum(false);
     options.setEnableBoltReconnect(false);
@@ -67,40 +63,40 @@ final class NodeOptionsFactory {
     options.setRpcDefaultTimeout(5000);
     options.setRpcInstallSnapshotTimeout(300_000);
     options.setMetricRegistry(null);
-    // Never waits in the caller; admission control stays far below the ring's size.
+    // Never block the caller. Admission control keeps the ring buffer from filling.
     options.setApplyTaskMode(ApplyTaskMode.NonBlocking);
-    // JRaft's own, which never start a thread: PeerRpcClient says where answers are handled.
+    // Unused: PeerRpcClient chooses the executor for responses.
     options.setAppendEntriesExecutors(null);
     options.setRaftOptions(raftOptions());
   }
 
   private static RaftOptions raftOptions() {
     RaftOptions raft = new RaftOptions();
-    // Not used: snapshots are never copied by JRaft.
+    // Unused: JRaft never copies snapshots.
     raft.setMaxByteCountPerRpc(128 * 1024);
     raft.setFileCheckHole(false);
     raft.setMaxEntriesSize(256);
-    // One request holds this plus at most one more batch. Less with many groups: CatchUpMemory.
+    // A request may exceed this by one batch. ReplicationWindow lowers it at run time.
     raft.setMaxBodySize(CatchUpMemory.MOST_BODY_BYTES);
-    // Everything that waits during one fdatasync goes into the next; the default of 256 KiB would
-    // give every larger append its own.
+    // Lets appends queued during one fsync share the next. The default of 256 KiB is too small.
     raft.setMaxAppendBufferSize(8 * MIB);
     raft.setMaxElectionDelayMs(MAX_ELECTION_DELAY_MILLIS);
-    // The append budget bounds memory; a limit here would reject one batch and take a later one.
+    // The append budget bounds memory. A limit here could reject a batch but accept its successor.
     raft.setMaxLogsInMemoryBytes(-1);
     raft.setElectionHeartbeatFactor(HEARTBEAT_FACTOR);
     raft.setApplyBatch(32);
-    // Hints for the stock storages; ours follow the topic's policy, and always sync votes.
+    // Only JRaft's built-in storage reads these. The log follows the topic's fsync policy, and hard
+    // state is always fsynced.
     raft.setSync(true);
     raft.setSyncMeta(true);
     raft.setOpenStatistics(false);
     raft.setReplicatorPipeline(true);
     raft.setMaxReplicatorInflightMsgs(CatchUpMemory.MOST_MESSAGES);
-    // Entries in flight per group stay below Partition's limit of half of this.
+    // Partition limits in-flight entries to half of this size.
     raft.setDisruptorBufferSize(1024);
-    // Read by the wait strategy of the log's ring, which ours has no use for.
+    // Unused by the patched ring buffer.
     raft.setDisruptorPublishEventWaitTimeoutSecs(60);
-    // Batches carry their own CRC; JRaft's would cover header bytes that every replica patches.
+    // Batches have their own CRC. JRaft's would cover header fields that each replica rewrites.
     raft.setEnableLogEntryChecksum(false);
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
     raft.setMaxReadIndexLag(-1);

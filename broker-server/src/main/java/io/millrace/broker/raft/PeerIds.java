@@ -4,11 +4,11 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.util.Endpoint;
 
 /**
- * Symbolic names of replicas inside JRaft: {@code b<brokerId>:0:<idx>}.
+ * Converts between broker ids and JRaft peer ids of the form {@code b<brokerId>:0:<idx>}, where
+ * {@code idx} distinguishes successive replicas on one broker.
  *
- * <p>JRaft stores peer ids in every configuration entry and vote and compares them as text. A name
- * without an address lets a broker move to another host or port; {@link
- * io.millrace.broker.raft.transport.PeerNetwork} translates it.
+ * <p>JRaft persists peer ids in configuration entries and votes. They contain no network address,
+ * so a broker can change its host or port.
  */
 public final class PeerIds {
 
@@ -24,19 +24,21 @@ public final class PeerIds {
     PeerId peer = new PeerId();
     if (!peer.parse(text)) {
       throw new IllegalArgumentException(
-          "'" + text + "' is no peer id; expected b<broker>:0:<idx>");
+          "'" + text + "' is not a peer id; expected b<broker>:0:<idx>");
     }
     brokerOf(peer.getEndpoint());
     return peer;
   }
 
-  /** Broker id of an endpoint that {@link #of} made; 0 for the empty peer. */
+  /** Returns the peer's broker id, or 0 for a null or empty peer. */
   public static int brokerOf(PeerId peer) {
     return peer == null || peer.isEmpty() ? 0 : brokerOf(peer.getEndpoint());
   }
 
   /**
-   * @throws IllegalArgumentException if the endpoint is not one of ours
+   * Returns the broker id in a symbolic endpoint.
+   *
+   * @throws IllegalArgumentException if the endpoint is not of the form {@code b<brokerId>:0}
    */
   public static int brokerOf(Endpoint endpoint) {
     String host = endpoint.getIp();
@@ -45,8 +47,8 @@ public final class PeerIds {
         return Integer.parseInt(host, 1, host.length(), 10);
       }
     } catch (NumberFormatException e) {
-      throw new IllegalArgumentException("'" + endpoint + "' is no symbolic broker name", e);
+      throw new IllegalArgumentException("'" + endpoint + "' is not a symbolic broker name", e);
     }
-    throw new IllegalArgumentException("'" + endpoint + "' is no symbolic broker name");
+    throw new IllegalArgumentException("'" + endpoint + "' is not a symbolic broker name");
   }
 }

@@ -20,32 +20,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Lets go of the begin of one replica's log, in the only order that is safe:
+ * Removes old segments from the start of a replica's log (Raft section 7). The steps must run in
+ * this order:
  *
  * <ol>
- *   <li>both generations of the checkpoint reach the last entry that goes, so that a start does
- *       well with either of them;
- *   <li>JRaft's first index moves above it. Otherwise a leader would look for the entries on behalf
- *       of a follower that is behind, and would stop when they are missing;
- *   <li>the log drops the segments; a read that had begun before still finds them;
- *   <li>after a while the files are deleted.
+ *   <li>Both checkpoint generations cover the last removed entry, so a restart can use either.
+ *   <li>JRaft advances its first index. Otherwise a leader would fail while reading the removed
+ *       entries for a lagging follower.
+ *   <li>The log drops the segments. In-flight reads can still use them.
+ *   <li>The files are deleted after a delay.
  * </ol>
  *
- * <p>JRaft moves its first index only behind the snapshot saved before the last one, or behind the
- * last one when nothing was applied since (LogManagerImpl.setSnapshot, SnapshotExecutorImpl
- * .doSnapshot). Its own choice of a snapshot's index would be what is applied: then a follower that
- * was away for a minute could not be served any more, though the log still has what it needs. So
- * the index is chosen here: first the last entry that goes, then the one behind it, which leaves
- * JRaft with exactly what the files hold.
+ * <p>JRaft truncates only up to its second-newest snapshot, or up to the newest if nothing has been
+ * applied since (see {@code LogManagerImpl.setSnapshot}). By default it snapshots at the applied
+ * index, which would hide retained entries from lagging followers. This class instead saves two
+ * snapshots, at the last removed entry and at the next one, so that JRaft's view matches the files.
  *
- * <p>Threads: {@link #pass} on one thread at a time, which it blocks for disk work; {@link #save}
- * on the group's FSM thread.
+ * <p>Threading: {@link #advance} blocks on disk I/O. {@link #save} runs on the state machine
+ * thread.
  */
 final class PrefixRelease {
 
   private static final Logger LOG = LoggerFactory.getLogger(PrefixRelease.class);
 
-  /** A log thread that is behind by more has other troubles; then it is asked once more. */
+  /** A truncation that JRaft has not performed within this time is requested again. */
   private static final long PROMISE_MILLIS = 30_000;
 
   private final String group;
@@ -58,15 +56,14 @@ final class PrefixRelease {
   private final AtomicBoolean asking = new AtomicBoolean();
 
   /**
-   * JRaft's first index when its log thread has come to what it was asked for. Until then there is
-   * nothing to ask: each question is an event in the ring of that thread, and a full ring makes
-   * JRaft refuse entries.
+   * JRaft's first index once its log thread has run the requested truncation. Repeating the request
+   * in the meantime could fill that thread's ring buffer and make JRaft reject appends.
    */
   private volatile long promisedFirstIndex;
 
   private volatile long promisedNanos;
 
-  /** First entry that shall stay. */
+  /** Index of the first entry to keep. */
   private volatile long target = 1;
 
   /** Guarded by this. */
@@ -90,13 +87,13 @@ final class PrefixRelease {
   }
 
   /**
-   * Takes the next steps towards a log that begins with the first segment that is needed.
+   * Performs the truncation steps that are currently possible.
    *
-   * @param logStart records below are gone
-   * @param lastToGo entries above stay, whatever they hold
-   * @param appliedIndex of JRaft: members count
-   * @param again told, on any thread, when another pass can do more
-   * @return milliseconds until a file is due to be deleted, {@code Long.MAX_VALUE} if none waits
+   * @param logStartOffset records below this offset may be removed
+   * @param maxIndexToDrop entries above this index are always kept
+   * @param appliedIndex JRaft's applied index, which includes configuration entries
+   * @param onProgress called on any thread when another call can make progress
+   * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
    */
   synchronized long pass(
       NodeImpl node,
@@ -119,7 +116,8 @@ final class PrefixRelease {
       long released = Math.min(storage.firstIndexOfRaft() - 1, checkpoints.oldestIndex());
       long first = log.prefix().firstIndexAbove(logStart, Math.min(lastToGo, released));
       if (first > log.firstIndex()) {
-        LOG.debug("{}: the log begins at entry {} instead of {}", group, first, log.firstIndex());
+        LOG.debug(
+            "{}: advancing the first log index to {} from {}", group, first, log.firstIndex());
         log.prefix().drop(first);
       }
       if (first < wanted && !isPromised(wanted)) {
@@ -136,9 +134,7 @@ final class PrefixRelease {
     return left == Long.MAX_VALUE ? left : TimeUnit.NANOSECONDS.toMillis(left) + 1;
   }
 
-  /**
-   * Returns when no pass runs, and none will: the next life of the replica writes the same files.
-   */
+  /** Waits for a running call and disables later ones, so that the files can be reopened safely. */
   synchronized void stop() {
     stopped = true;
   }
@@ -157,7 +153,7 @@ final class PrefixRelease {
     node.snapshot(
         status -> {
           if (status.isOk()) {
-            // Behind the one saved before, or, if none was saved now, behind the last one.
+            // JRaft will truncate up to the snapshot that preceded this request.
             if (before > 0) {
               promisedFirstIndex = before + 1;
               promisedNanos = System.nanoTime();
@@ -166,25 +162,25 @@ final class PrefixRelease {
             again.run();
           } else {
             asking.set(false);
-            LOG.debug("{}: JRaft keeps its first entry for now: {}", group, status);
+            LOG.debug("{}: JRaft postponed prefix truncation: {}", group, status);
           }
         });
   }
 
-  /** JRaft saves a snapshot: a checkpoint first, then an index for JRaft to remember. */
+  /** Handles JRaft's snapshot callback: writes a checkpoint, then reports the snapshot index. */
   void save(SnapshotWriter writer, Closure done) {
-    Status status = new Status(RaftError.EINTERNAL, "not saved");
+    Status status = new Status(RaftError.EINTERNAL, "snapshot failed");
     try {
       status = trySave(writer.getCurrentMeta(), (SaveSnapshotClosure) done);
     } catch (RuntimeException e) {
-      LOG.error("{}: a snapshot could not be saved", group, e);
+      LOG.error("{}: failed to save a snapshot", group, e);
     } finally {
-      // Always, or JRaft would wait for it for ever (SnapshotExecutorImpl.savingSnapshot).
+      // JRaft takes no further snapshots until this closure has run.
       done.run(status);
     }
   }
 
-  /** Never EIO, at which JRaft stops the node: what cannot be done now is tried again. */
+  /** Reports temporary conditions as EAGAIN, because EIO would stop the node. */
   private Status trySave(SnapshotMeta applied, SaveSnapshotClosure done) {
     long appliedIndex = applied.getLastIncludedIndex();
     long first = Math.min(target, appliedIndex + 1);
@@ -194,13 +190,13 @@ final class PrefixRelease {
     if (index > appliedIndex || term == 0) {
       return new Status(RaftError.EAGAIN, "entry %s is not in the log yet", index);
     }
-    // At least up to the index saved: when nothing is applied after it, JRaft saves no other.
+    // The checkpoint must cover this index: an idle group takes no further snapshot.
     if (!checkpointer.reach(index, appliedIndex, applied.getLastIncludedTerm())) {
-      return new Status(RaftError.EAGAIN, "no checkpoint reaches entry %s yet", index);
+      return new Status(RaftError.EAGAIN, "no checkpoint covers entry %s yet", index);
     }
     GroupConfiguration members = configurations.inForceAt(index);
     if (members == null) {
-      return new Status(RaftError.EAGAIN, "the members at entry %s are not known", index);
+      return new Status(RaftError.EAGAIN, "the configuration at entry %s is unknown", index);
     }
     done.start(CheckpointSnapshotStorage.meta(index, term, members));
     return Status.OK();

@@ -1,14 +1,14 @@
 package io.millrace.broker.raft;
 
 /**
- * Handle of one proposal at the broker that proposed it. Success is seen as the {@code local}
- * argument of {@link ReplicaStateMachine#apply}; this is told of the other end.
+ * Identifies a proposal on the broker that made it. On success, this object is passed to {@link
+ * ReplicaStateMachine#apply}; otherwise {@link #failed} is called.
  */
 public interface ProposalCallback {
 
   /**
-   * The proposal will not be applied with this handle. Called at most once, never together with
-   * apply; any thread; must not throw.
+   * Reports that this callback will never be passed to the state machine. Called at most once, on
+   * any thread. Must not throw.
    */
   void failed(ProposalFailure failure);
 }

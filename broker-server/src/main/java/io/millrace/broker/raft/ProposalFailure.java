@@ -1,9 +1,9 @@
 package io.millrace.broker.raft;
 
 /**
- * Why a proposal was not applied by its proposer.
+ * The reason a proposal failed.
  *
- * @param certainlyNotAppended true: the entry is not and will never be in the log; false: unknown,
- *     a later leader may still commit it
+ * @param certainlyNotAppended true if the entry never reached the log; false if the outcome is
+ *     unknown because a later leader may still commit it
  */
 public record ProposalFailure(boolean certainlyNotAppended, String reason) {}

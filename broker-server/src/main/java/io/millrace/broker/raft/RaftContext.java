@@ -7,10 +7,10 @@ import io.millrace.broker.raft.transport.PeerNetwork;
 import io.millrace.broker.raft.transport.PeerRequests;
 
 /**
- * What all replicas of a broker share.
+ * The services shared by all replicas of a broker.
  *
- * @param bootChanged the machine was started anew since this broker last ran, so what was not
- *     synced may be lost
+ * @param rebooted whether the machine has rebooted since the broker last ran, so that unsynced
+ *     writes may be lost
  */
 public record RaftContext(
     int brokerId,

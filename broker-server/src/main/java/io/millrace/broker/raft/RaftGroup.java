@@ -5,57 +5,60 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * One running replica of a Raft group, as its state machine sees it.
+ * The interface through which a state machine uses its Raft group.
  *
- * <p>Threads: all methods may be called from any thread and none blocks.
+ * <p>Threading: all methods are thread-safe and non-blocking.
  */
 public interface RaftGroup {
 
   String name();
 
-  /** True from winning an election on; the state machine is ready only after leaderStarted. */
+  /**
+   * Returns whether this replica is the elected leader. Its state machine is up to date only after
+   * {@link ReplicaStateMachine#leaderStarted}.
+   */
   boolean isLeader();
 
-  /** Current term as last announced to this replica. */
+  /** Returns the latest term this replica has seen. */
   long term();
 
-  /** Broker id of the known leader; 0 = none. */
+  /** Returns the leader's broker id, or 0 if unknown. */
   int leader();
 
   /**
-   * True if this replica leads and a majority answered it within the leader lease, so that its
-   * committed end is fresh (Raft dissertation 6.4.1, by clock).
+   * Returns whether this replica is the leader and has heard from a majority within its lease. If
+   * so, its high watermark is current (Raft dissertation, section 6.4.1).
    */
   boolean hasQuorumContact();
 
   /**
-   * Proposes one batch as one entry. The caller serialises its calls for a group: the order of
-   * calls is the order of indexes.
+   * Proposes a batch as one log entry. Entries are appended in call order, so the caller must
+   * serialize calls.
    *
-   * @param batch heap buffer that nobody changes any more, position and limit included
-   * @param expectedTerm the term of leaderStarted; in any other term nothing is appended
-   * @param callback told of failure; see {@link ProposalCallback}
+   * @param batch a heap buffer whose contents, position and limit must not change afterwards
+   * @param expectedTerm the leader term; the proposal fails in any other term
    */
   void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback);
 
   long appliedIndex();
 
-  /** Broker ids of the group's voters, as this replica knows them. */
+  /** Returns the broker ids of the voters in this replica's latest configuration. */
   List<Integer> memberBrokers();
 
   /**
-   * Voters on other brokers whose disks take no more records, if there are so many of them that no
-   * majority would store any; else empty.
+   * Returns the remote voters that are low on disk space if they prevent a majority from storing
+   * records, or else an empty list.
    */
   List<Integer> votersWithoutRoom();
 
-  /** Entries of the log are damaged: the replica stops, and is completed from another one. */
+  /** Reports log corruption. The replica stops and is repaired from its peers. */
   void damaged(LogDamagedException damage);
 
   /**
-   * Hands leadership to another broker; its outcome shows in leaderStopped / leaderStarted.
+   * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership
+   * callbacks report the outcome.
    *
-   * @return false if that was not begun, for instance because the replica there is behind
+   * @return false if the transfer did not start, for example because the target is lagging
    */
   boolean transferLeadership(int toBrokerId);
 }

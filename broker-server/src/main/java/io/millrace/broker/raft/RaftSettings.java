@@ -1,15 +1,15 @@
 package io.millrace.broker.raft;
 
 /**
- * What an operator can set of Raft; everything else is decided in {@link NodeOptionsFactory}.
+ * The configurable replication settings.
  *
- * @param electionTimeoutMillis a follower that hears nothing from its leader for this time starts
- *     an election; a pause of a healthy leader of nearly this length makes it resign
- * @param checkpointBytes a replica writes a checkpoint after so many bytes of log
- * @param checkpointMillis ... or after so long with anything new applied
- * @param refillBytesPerSecond what all refills of a broker together may copy and check
- * @param scrubBytesPerSecond what the scrub may read, 0 = there is none
- * @param scrubIntervalMillis between two passes of it
+ * @param electionTimeoutMillis time without leader contact after which a follower starts an
+ *     election. A leader that pauses for nearly this long steps down.
+ * @param checkpointBytes applied log bytes that trigger a checkpoint
+ * @param checkpointMillis time after which newly applied entries trigger a checkpoint
+ * @param refillBytesPerSecond I/O limit shared by all repairs on a broker
+ * @param scrubBytesPerSecond read limit of the scrubber; 0 disables it
+ * @param scrubIntervalMillis pause between scrubber passes
  */
 public record RaftSettings(
     int electionTimeoutMillis,

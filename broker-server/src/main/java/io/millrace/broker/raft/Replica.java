@@ -33,22 +33,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One running replica: the log, the JRaft node on top of it, and the state machine that it drives.
+ * A running member of a Raft group: a JRaft node, its log and its state machine. An instance cannot
+ * be restarted after {@link #stop}.
  *
- * <p>Owns: the open log and the node, from {@link #start} to {@link #stop}; a replica that ended is
- * never started again, a new object takes its place.
+ * <p>An I/O error, a diverged log or a state machine exception fails the replica. The first failure
+ * is reported to the owner, which stops the replica and then restarts or repairs it.
  *
- * <p>Threads: {@link #start} and {@link #stop} block and are called by {@link Replicas} only; all
- * else from any thread without blocking.
- *
- * <p>Errors: a failed read or write, a divergence, or a failure of the state machine ends the
- * replica; the listener is told the first cause, once.
+ * <p>Threading: thread-safe. Starting, stopping and the retention methods block on disk I/O.
  */
 public final class Replica implements RaftGroup {
 
   private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
 
-  /** Disks have hiccups; none that works lets anybody wait for so long. */
+  /** A disk operation that takes longer than this counts as hung. */
   private static final long HANGS_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   /** Why a replica must stop. */
@@ -172,7 +169,7 @@ public final class Replica implements RaftGroup {
           : new ReplicaNotStartedException("cannot be restored: " + e.getMessage(), true, e);
     }
     if (!node.init(options(storage, snapshots))) {
-      // Its threads may stay: a node that did not start cannot be joined.
+      // Do not join: that would hang for a node that failed to initialize.
       node.shutdown();
       factory.ended(stateMachine);
       throw new ReplicaNotStartedException(
@@ -199,9 +196,9 @@ public final class Replica implements RaftGroup {
     NodeOptionsFactory.apply(options, context.settings());
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, votes));
     options.setFsm(bridge);
-    // Any other takes its configuration from the log that it was completed with.
+    // A joining replica reads its configuration from the log it copied from the leader.
     options.setInitialConf(spec.founds() ? new Configuration(spec.members()) : new Configuration());
-    // JRaft only checks that these are not blank: the storages are handed over as objects.
+    // JRaft requires non-blank URIs, although the service factory ignores them.
     options.setLogUri("segments");
     options.setRaftMetaUri("votes");
     options.setSnapshotUri("checkpoint");
@@ -233,7 +230,7 @@ public final class Replica implements RaftGroup {
   private final class SnapshotView implements InstallSnapshotGuard.Log {
     @Override
     public boolean has(long index, long term) {
-      // Only what is committed ever leaves the begin of a log.
+      // Only committed entries are removed from the start of the log.
       return index < log.firstIndex() || log.termAt(index) == term;
     }
 
@@ -244,12 +241,10 @@ public final class Replica implements RaftGroup {
 
     @Override
     public void tooFarBehind(String reason) {
-      // Whole, but what it lacks the leader no longer sends entry by entry.
+      // The log is intact, but the leader has deleted the entries that follow it.
       stopWith(reason, StoredHealth.STORED_SUSPECT);
     }
   }
-
-  // ------------------------------------------------------------------------------------- failure
 
   @Override
   public void damaged(LogDamagedException damage) {
@@ -273,7 +268,7 @@ public final class Replica implements RaftGroup {
     stopWith(reason, StoredHealth.STORED_NO_VOTE);
   }
 
-  /** Called for every error of the node; storage failures have been reported before it. */
+  /** Handles a JRaft node error. Storage failures have already been reported with their cause. */
   void nodeFailed(String reason) {
     fail(new Failure(reason, null), () -> {});
   }
@@ -302,33 +297,26 @@ public final class Replica implements RaftGroup {
     onFailure.accept(failure);
   }
 
-  /**
-   * Ends this life of a leader, so that another replica leads; it soon starts again. For one that
-   * cannot go on with what its log holds; nothing that was acknowledged is touched.
-   */
+  /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
   public void giveWay(String reason) {
     fail(new Failure(reason, null), () -> {});
   }
 
-  // ------------------------------------------------------------------------------------ retention
-
   /**
-   * Lets go of what the log holds below an offset, as far as that is possible now. Blocks on the
-   * disk; one caller at a time.
+   * Deletes segments below an offset, as far as currently possible. See {@link PrefixTruncator}.
    *
-   * @param again told, on any thread, when another call can do more
-   * @return milliseconds until a file is due to be deleted, {@code Long.MAX_VALUE} if none waits
+   * @param onProgress called on any thread when another call can make progress
+   * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
    */
   public long releaseBelow(long logStart, DeleteDelay delay, Runnable again) throws IOException {
-    // As long as no record has left, segments of nothing but control batches stay as well.
+    // Until a record has expired, also keep segments that contain only control batches.
     return release(logStart, logStart == 0 ? 0 : Long.MAX_VALUE, delay, again);
   }
 
   /**
-   * As {@link #releaseBelow}, for a log of nothing but control batches, whose state is all in
-   * checkpoints.
+   * Like {@link #deleteBelow}, for a log that contains only control batches.
    *
-   * @param newestBytes so much stays for others that were away for a while
+   * @param newestBytes how much of the log to keep for lagging followers
    */
   public void releaseAllBut(long newestBytes, DeleteDelay delay, Runnable again)
       throws IOException {
@@ -346,18 +334,18 @@ public final class Replica implements RaftGroup {
   }
 
   /**
-   * Compares the begin of the log with the replicated state. Without its first files a log looks
-   * like one that retention has shortened, and readers would be told that their records are gone.
-   * If it begins too late the replica stops, to get them from another one.
+   * Checks the local log start offset against the replicated one. Without this check, lost segment
+   * files would look like retention. If records are missing, the replica stops for repair.
    *
-   * @return false if an operator gave the begin up, and the state does not say so yet
+   * @return false if an operator has accepted their loss and the replicated log start offset must
+   *     still be advanced
    */
   public boolean checkBegin() throws IOException {
     return jraftAppliedIndex() < lastIndexAtStart || compareBegin();
   }
 
   private boolean compareBegin() throws IOException {
-    long offset = log.logStart(); // Before the state, which moves before files leave.
+    long offset = log.logStart(); // Read first: the state advances before the log.
     long first = log.firstIndex();
     if (stateMachine.mayBeginAt(offset)) {
       return true;
@@ -371,7 +359,7 @@ public final class Replica implements RaftGroup {
             first - 1,
             first - 1,
             true,
-            "the log begins with offset " + offset + ", and records below were not removed"));
+            "the log starts at offset " + offset + ", but earlier records should still exist"));
     return true;
   }
 
@@ -379,11 +367,11 @@ public final class Replica implements RaftGroup {
     try {
       return node.getLastAppliedLogIndex();
     } catch (IllegalStateException e) {
-      return 0; // JRaft's way to say that the node ends.
+      return 0; // The node is shutting down.
     }
   }
 
-  /** Ends the node, which writes a checkpoint if it is sound, and closes the log. Blocks. */
+  /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   void stop() {
     context.requests().remove(spec.groupId());
     node.shutdown();
@@ -401,8 +389,6 @@ public final class Replica implements RaftGroup {
     }
   }
 
-  // ------------------------------------------------------------------------------------ RaftGroup
-
   @Override
   public String name() {
     return spec.name();
@@ -417,9 +403,9 @@ public final class Replica implements RaftGroup {
   }
 
   /**
-   * This replica leads in a term, and has applied all that was committed before it.
+   * Called when this replica is the leader and has applied all entries of earlier terms.
    *
-   * @return false if it stops instead, because its log cannot be served
+   * @return false if the replica has failed and must not serve as leader
    */
   boolean startsToLead(long term) {
     try {
@@ -467,7 +453,7 @@ public final class Replica implements RaftGroup {
   @Override
   public int leader() {
     int told = leader;
-    // It is told by the FSM thread, which can be waiting for the disk.
+    // The state machine thread updates the field and may be blocked on the disk.
     return told == brokerId() && !isLeader() ? 0 : told;
   }
 
@@ -483,7 +469,7 @@ public final class Replica implements RaftGroup {
     try {
       node.apply(task);
     } catch (IllegalStateException e) {
-      // The node is shutting down and has told the callback.
+      // The node is shutting down and has already failed the callback.
       LOG.debug("{}: {}", name(), e.getMessage());
     }
   }
@@ -494,8 +480,8 @@ public final class Replica implements RaftGroup {
   }
 
   /**
-   * True if the replica on that broker votes, runs, and has nearly all that is committed: it can
-   * lead at once. The group has no leader while one that lags gets the rest. Never blocks.
+   * Returns whether the broker has a live voter that is nearly caught up. A transfer to a lagging
+   * voter would leave the group unavailable while it catches up.
    */
   public boolean couldHandOverTo(int brokerId) {
     return members.isCloseBehind(brokerId, appliedIndex());
@@ -506,19 +492,18 @@ public final class Replica implements RaftGroup {
     return couldHandOverTo(toBrokerId) && members.transferLeadership(toBrokerId);
   }
 
-  // -------------------------------------------------------------------------------------- members
-
-  /** Who is in the group, and how that is changed. */
   public ReplicaMembers members() {
     return members;
   }
 
-  /** Who is in the group; null while this replica does not lead. Any thread. */
+  /** Returns the group's configuration, or null if this replica is not the leader. */
   public GroupMembers groupMembers() {
     return members.seenByLeader(leadsInTerm, jraftAppliedIndex());
   }
 
-  /** As {@link ReplicaMembers#becomeOnly}, unless it leads or has ended. */
+  /**
+   * Calls {@link ReplicaMembers#becomeOnlyMember} unless this replica is the leader or has failed.
+   */
   public void becomeOnlyMember() {
     if (!isLeader() && !failed.get()) {
       members.becomeOnly();
@@ -535,18 +520,17 @@ public final class Replica implements RaftGroup {
     return members.votersWithoutRoom();
   }
 
-  // ------------------------------------------------------------------------------------ elections
-
   /**
-   * Shortens the election timeout until {@link #unhurryElection}. Takes the node's lock.
+   * Shortens the election timeout until {@link #endFastElection}. Takes the node lock.
    *
-   * @param timeoutMillis silence of the leader after which this replica grants a pre-vote
-   * @param firstTryMillis when it asks for one itself, and again after each such time
+   * @param timeoutMillis time without leader contact after which this replica grants pre-votes
+   * @param firstTryMillis interval at which this replica requests pre-votes itself
    */
   void hurryElection(int timeoutMillis, int firstTryMillis) {
     node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.HURRIED_ELECTION_DELAY_MILLIS);
     node.resetElectionTimeoutMs(firstTryMillis);
-    // JRaft has one value for both. Whoever reads it holds the lock, which the last line releases.
+    // JRaft uses one setting for both, so overwrite it after arming the timer. Taking the node lock
+    // in isLeader publishes the write.
     node.getOptions().setElectionTimeoutMs(timeoutMillis);
     node.isLeader(true);
   }
@@ -556,20 +540,17 @@ public final class Replica implements RaftGroup {
     node.resetElectionTimeoutMs(context.settings().electionTimeoutMillis());
   }
 
-  // --------------------------------------------------------------------------------------- status
-
-  /** JRaft reads both anew for each request. */
+  /** Changes the replication limits, which JRaft reads for every request. */
   void limitCatchUp(CatchUpMemory memory) {
     node.getRaftOptions().setMaxReplicatorInflightMsgs(memory.messages());
     node.getRaftOptions().setMaxBodySize(memory.bodyBytes());
   }
 
-  /** It waits for a disk that does not answer. */
+  /** Returns whether a disk operation of this replica has been blocked for several seconds. */
   boolean isHanging() {
     return log.waits().longestNanos() > HANGS_NANOS;
   }
 
-  /** Knows no leader and is none. */
   boolean isLeaderless() {
     return leader == 0 && !isLeader();
   }
@@ -582,7 +563,7 @@ public final class Replica implements RaftGroup {
     return spec;
   }
 
-  /** The log time that a TIME batch carries; any thread. */
+  /** Decodes the log time of a TIME batch, in epoch milliseconds. */
   long logTimeOf(ByteBuffer timeBatch) {
     return factory.logTimeOf(timeBatch);
   }

@@ -10,9 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a log's durable sync mark in the votes files.
- *
- * <p>Threads: the log's writer.
+ * Connects a replica's log to the hard state store and the state machine factory. Callbacks run on
+ * the log's writer thread.
  */
 final class ReplicaLogListener implements LogListener {
 
@@ -28,10 +27,10 @@ final class ReplicaLogListener implements LogListener {
     this.factory = factory;
   }
 
-  /** The failed call also throws into the storage, which stops the replica. */
+  /** Only logs the failure. The failed operation also throws, which stops the replica. */
   @Override
   public void failed(String reason, Throwable cause) {
-    LOG.error("{}: log takes no more writes: {}", groupId, reason, cause);
+    LOG.error("{}: the log failed and rejects further writes: {}", groupId, reason, cause);
   }
 
   @Override

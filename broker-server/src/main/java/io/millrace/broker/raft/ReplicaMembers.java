@@ -21,22 +21,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Who else is in the group of a running replica, who of them can be counted on now, and how they
- * are changed.
+ * Reads and changes the membership of a replica's Raft group, and tracks which members are live.
  *
- * <p>Members are those of the newest configuration entry in the log, committed or not (Raft section
- * 6); before there is one, those that the replica was founded with.
+ * <p>The latest configuration entry in the log applies, whether or not it is committed (Raft
+ * section 6). The initial voters apply until the log has such an entry.
  *
- * <p>Threads: any; methods that take the node's lock say so.
+ * <p>Threading: thread-safe. Only methods that change membership or leadership take the node lock.
  */
 public final class ReplicaMembers {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaMembers.class);
 
-  /** More than anybody elects in the time that a replica is away; terms of records have 31 bits. */
+  /**
+   * Exceeds any plausible number of missed elections, yet is small for the 31-bit term in a batch.
+   */
   private static final long SKIPPED_TERMS = 1000;
 
-  /** Under load some are always on their way; many more take longer than a group can wait. */
+  /** Maximum lag of a transfer target. Under load, some entries are always in flight. */
   static final int MAX_LAG_ENTRIES = 100;
 
   private final ReplicaSpec spec;
@@ -46,9 +47,7 @@ public final class ReplicaMembers {
   private final PeerNetwork network;
   private volatile ReplicatorGroup replicators;
 
-  /**
-   * @param term of the node; its own method would take its lock
-   */
+  /** The {@code term} supplier avoids the node's own getter, which takes the node lock. */
   ReplicaMembers(
       ReplicaSpec spec,
       NodeImpl node,
@@ -79,42 +78,38 @@ public final class ReplicaMembers {
     return learners().stream().map(PeerId::toString).toList();
   }
 
-  /** All that get entries: learners too. */
+  /** Returns all replication targets, including learners. */
   Configuration receivers() {
     return new Configuration(voters(), learners());
   }
 
-  /** This replica gets the entries of the group and has no vote. */
   public boolean isLearner() {
     return learners().contains(spec.self());
   }
 
-  /** This replica has a vote, so it can ask for others. */
   boolean isVoter() {
     return voters().contains(spec.self());
   }
 
-  /** Broker ids of the voters. */
+  /** Returns the broker ids of the voters in ascending order. */
   List<Integer> brokers() {
     return voters().stream().map(PeerIds::brokerOf).sorted().toList();
   }
 
-  // ---------------------------------------------------------------------------- counted on now
-
-  /** What JRaft knows of the others while this replica leads; told before it can. */
+  /** Supplies JRaft's per-follower state. Called before this replica can become leader. */
   void replicateWith(ReplicatorGroup group) {
     replicators = group;
   }
 
   /**
-   * See {@link RaftGroup#hasQuorumContact}. Event loops ask, so it keeps away from the node's lock,
-   * which is held while votes are stored.
+   * See {@link RaftGroup#hasQuorumContact}. Event loops call this, so it avoids the node lock,
+   * which is held while hard state is fsynced.
    *
-   * @param startedTerm in which the state machine leads: when it is slow, this replica can have
-   *     been deposed and elected again meanwhile, and it lacks what others committed in between
+   * @param startedTerm the term in which the state machine became leader. If the node has been
+   *     re-elected since, the state machine may lack entries committed in between.
    */
   boolean majorityConfirms(long startedTerm) {
-    // While members change the old ones could have elected another.
+    // During joint consensus, a majority of the new voters alone proves nothing.
     if (!node.isLeader(false) || term.getAsLong() != startedTerm || configurations.isChanging()) {
       return false;
     }
@@ -123,13 +118,12 @@ public final class ReplicaMembers {
   }
 
   private boolean isInContact(PeerId peer) {
-    // JRaft's lease is as long as its election timeout allows; hurried elections do not wait for
-    // it, but for the silence that the failure detectors of the others count.
+    // A fast election does not wait for JRaft's lease to expire, so also require contact within the
+    // failure detector's shorter timeout.
     return peer.equals(spec.self())
         || answersNow(peer) && network.hasContact(PeerIds.brokerOf(peer));
   }
 
-  /** The replica itself, not only its broker, has answered within the leader's lease. */
   private boolean answersNow(PeerId peer) {
     return Utils.monotonicMs() - replicators.getLastRpcSendTimestamp(peer)
         <= node.getOptions().getLeaderLeaseTimeoutMs();
@@ -153,9 +147,7 @@ public final class ReplicaMembers {
         : voters.stream().filter(low::contains).toList();
   }
 
-  // ------------------------------------------------------------------------------------ changes
-
-  /** The newest replica there: an older one on the same broker is about to be taken out. */
+  /** Returns the broker's newest voter, or null. An older one is about to be removed. */
   private PeerId voterOn(int brokerId) {
     return voters().stream()
         .filter(peer -> PeerIds.brokerOf(peer) == brokerId)
@@ -163,7 +155,7 @@ public final class ReplicaMembers {
         .orElse(null);
   }
 
-  /** See {@link Replica#couldHandOverTo}. */
+  /** See {@link Replica#canTransferTo}. */
   boolean isCloseBehind(int brokerId, long appliedIndex) {
     PeerId peer = voterOn(brokerId);
     return peer != null
@@ -180,12 +172,16 @@ public final class ReplicaMembers {
     }
     Status status = node.transferLeadershipTo(to);
     if (!status.isOk()) {
-      LOG.info("{}: no transfer to broker {}: {}", spec.name(), toBrokerId, status.getErrorMsg());
+      LOG.info(
+          "{}: cannot transfer leadership to broker {}: {}",
+          spec.name(),
+          toBrokerId,
+          status.getErrorMsg());
     }
     return status.isOk();
   }
 
-  /** What a leader of that term says; null when the term is 0, for it does not lead. */
+  /** Returns the configuration, or null if {@code term} is 0 (not the leader). */
   GroupMembers seenByLeader(long term, long appliedIndex) {
     ConfigurationAt newest = configurations.newest();
     if (term == 0 || newest == null) {
@@ -201,15 +197,15 @@ public final class ReplicaMembers {
   }
 
   /**
-   * Makes these the members: catches new voters up, then commits one configuration or two (joint
-   * consensus, Raft section 6). Takes the node's lock.
+   * Changes the configuration after the new voters have caught up, using joint consensus where
+   * needed (Raft section 6).
    *
-   * @param done told once, on any thread, null or why it was not done; after a failure it may be
-   *     done nevertheless, by the next leader
+   * @param done called once, on any thread, with null or an error message. The next leader may
+   *     still complete a change that was reported as failed.
    */
   public void change(
       Collection<PeerId> voters, Collection<PeerId> learners, Consumer<String> done) {
-    LOG.info("{}: members become {} and learners {}", spec.name(), voters, learners);
+    LOG.info("{}: changing voters to {} and learners to {}", spec.name(), voters, learners);
     try {
       node.changePeers(
           new Configuration(voters, learners),
@@ -220,10 +216,9 @@ public final class ReplicaMembers {
   }
 
   /**
-   * Takes all others out of the configuration, without asking anybody: an operator says that a
-   * majority of them is lost. What only they had committed is lost with them. Not durable before
-   * this replica leads and its first entry, the configuration, is written; so it is called until
-   * then.
+   * Removes all other members without consensus, for unsafe recovery after the loss of a majority.
+   * Entries stored only on those members are lost. The change is durable only after this replica
+   * becomes leader, so callers repeat it until then.
    */
   void becomeOnly() {
     Configuration alone = new Configuration(List.of(spec.self()));
@@ -231,13 +226,13 @@ public final class ReplicaMembers {
       skipTerms();
     }
     Status status = node.resetPeers(alone);
-    LOG.warn("{}: {} makes itself the only member: {}", spec.name(), spec.self(), status);
+    LOG.warn("{}: forcing {} to be the only member: {}", spec.name(), spec.self(), status);
   }
 
   /**
-   * The lost ones may have led in terms that this replica never heard of, and clients and brokers
-   * believe the leader of the highest term. Any request with a higher one takes it there (Raft
-   * section 5.1); this one comes with an empty log and so gets no vote.
+   * Advances the term beyond any that the lost replicas may have used, because clients and brokers
+   * trust the leader with the highest term. Any request with a higher term does that (Raft section
+   * 5.1). This one claims an empty log, so it wins no vote.
    */
   private void skipTerms() {
     node.handleRequestVoteRequest(

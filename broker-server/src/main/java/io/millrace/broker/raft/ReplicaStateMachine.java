@@ -4,63 +4,64 @@ import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
 
 /**
- * What one replica of a Raft group drives: a partition, or the metadata.
+ * The replicated state machine of a Raft group: a partition or the cluster metadata.
  *
- * <p>Threads: every method runs on the group's FSM thread, in log order, unless it says otherwise.
- * No method may block on a lock that is held while calling {@link RaftGroup#propose}.
+ * <p>Threading: unless noted otherwise, methods run on the group's state machine thread in log
+ * order. They must not wait for a lock that is held during {@link RaftGroup#propose}.
  *
- * <p>Errors: an exception from {@link #apply} stops the replica (JRaft #1246); use it for what
- * "cannot happen", such as an entry of an unknown type.
+ * <p>An exception from {@link #apply} stops the replica. Throw only if the entry cannot be applied
+ * at all, for example because its type is unknown.
  */
 public interface ReplicaStateMachine {
 
   /**
-   * Applies one committed data entry.
+   * Applies a committed data entry.
    *
-   * @param batch the entry, read-only; its base offset and term fields can still be the proposer's,
-   *     so nothing may be derived from them
-   * @param local what {@link RaftGroup#propose} was given here, or null for an entry that came from
-   *     another broker or from replay
+   * @param batch the read-only entry. Its base offset and leader epoch fields may not be assigned
+   *     yet and must not be used.
+   * @param local the callback passed to {@link RaftGroup#propose}, or null if the entry was
+   *     proposed on another broker or is being replayed
    */
   void apply(long index, long term, ByteBuffer batch, ProposalCallback local);
 
-  /** A run of {@link #apply} calls is over: wake waiters once. */
+  /** Called after a series of {@link #apply} calls, so that waiters can be woken once. */
   void applyBatchEnd(long lastIndex);
 
   /**
-   * The local log was changed and ends with this entry now, perhaps one that had been applied
-   * before. The log's writer thread; must not block.
+   * Called on the log's writer thread after an append or truncation. The entry may already have
+   * been applied, if other replicas committed it first. Must not block.
    */
   default void logWritten(long lastIndex) {}
 
-  /** This replica leads in {@code term} and every entry of older terms has been applied. */
+  /** Called when this replica is the leader and has applied all entries of earlier terms. */
   void leaderStarted(long term);
 
   /**
-   * This replica leads no more.
+   * Called when this replica stops being the leader.
    *
-   * @param sameTermMayResume a transfer began; if it fails {@link #leaderStarted} follows with the
-   *     same term and proposals in flight can still commit
+   * @param sameTermMayResume true for a leadership transfer. If the transfer fails, {@link
+   *     #leaderStarted} is called again with the same term and in-flight proposals can still
+   *     commit.
    */
   void leaderStopped(boolean sameTermMayResume);
 
-  /** The known leader changed; 0 = none known. */
+  /** Called when a follower learns of a new leader, or with 0 when it loses its leader. */
   void leaderChanged(int leaderBrokerId, long term);
 
-  /** A self-contained image of the state at the last applied index. */
+  /** Serializes the complete state as of the last applied entry. */
   ByteString checkpoint();
 
-  /** Takes the image of a checkpoint; at most once, before the first apply. */
+  /** Restores the state from a checkpoint. Called at most once, before any entry is applied. */
   void restore(ByteString image, long index, long term);
 
   /**
-   * Whether the log may begin with an offset, because all records below were removed. Asked when
-   * everything that was in the log at its start has been applied. Any thread.
+   * Returns whether all records below the offset have been deleted on purpose. Called on any
+   * thread, after the log has been replayed.
    */
   default boolean mayBeginAt(long offset) {
     return true;
   }
 
-  /** The replica stopped for good (until it is started anew). Any thread. */
+  /** Called on any thread when the replica fails. */
   void failed(String reason);
 }

@@ -9,7 +9,7 @@ import com.alipay.sofa.jraft.storage.LogStorage;
 import com.alipay.sofa.jraft.storage.RaftMetaStorage;
 import com.alipay.sofa.jraft.storage.SnapshotStorage;
 
-/** Hands the storages of one replica to its node. */
+/** Supplies a replica's storage implementations to its JRaft node. */
 record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorage votes)
     implements JRaftServiceFactory {
 
@@ -28,7 +28,7 @@ record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorag
     return votes;
   }
 
-  /** Not used: entries are stored as batches. */
+  /** Required by JRaft but unused: entries are stored as record batches. */
   @Override
   public LogEntryCodecFactory createLogEntryCodecFactory() {
     return LogEntryV2CodecFactory.getInstance();

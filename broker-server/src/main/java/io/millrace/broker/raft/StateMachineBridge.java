@@ -13,14 +13,12 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.raft.message.Checkpoint;
 
 /**
- * Translates JRaft's calls to a {@link ReplicaStateMachine} and lets the {@link Checkpointer} write
- * between two runs of entries.
- *
- * <p>Threads: JRaft's FSM thread of the group.
+ * Adapts JRaft's state machine callbacks to a {@link ReplicaStateMachine} and triggers checkpoints
+ * between batches of entries. Runs on the group's state machine thread.
  */
 final class StateMachineBridge extends StateMachineAdapter {
 
-  /** Carries the proposer's handle through JRaft. */
+  /** Carries a {@link ProposalCallback} through JRaft. */
   static final class ProposalClosure implements Closure {
     private final ProposalCallback callback;
 
@@ -29,9 +27,8 @@ final class StateMachineBridge extends StateMachineAdapter {
     }
 
     /**
-     * Only called by JRaft, and only for failure. EBUSY is said only before the entry is given to
-     * the log: a queue is full, or leadership is being transferred. Any other status cannot tell
-     * "never appended" from "the leader stepped down, a later one may commit it".
+     * Called only on failure. JRaft reports EBUSY before appending, for a full queue or a
+     * leadership transfer. With any other status, a later leader may still commit the entry.
      */
     @Override
     public void run(Status status) {
@@ -58,7 +55,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     release = prefixRelease;
   }
 
-  /** Index of the last data entry given to the state machine. */
+  /** Returns the index of the last applied data entry. */
   long appliedIndex() {
     return appliedIndex;
   }
@@ -74,7 +71,7 @@ final class StateMachineBridge extends StateMachineAdapter {
       try {
         stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
       } catch (RuntimeException | Error e) {
-        // The state may be half changed: it must not get into a checkpoint. JRaft stops the node.
+        // Never checkpoint partially updated state. JRaft stops the node.
         checkpointer.stop();
         throw e;
       }
@@ -87,8 +84,8 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   /**
-   * Takes the state of the checkpoint before the node starts: an exception in JRaft's own call
-   * would leave it waiting for ever.
+   * Restores the checkpoint before the node starts, because JRaft hangs if {@link #onSnapshotLoad}
+   * throws.
    */
   void restore(Checkpoint checkpoint) {
     stateMachine.restore(checkpoint.getState(), checkpoint.getIndex(), checkpoint.getTerm());
@@ -103,7 +100,7 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public boolean onSnapshotLoad(SnapshotReader reader) {
-    return true; // Restored already; JRaft only takes the index, term and members from it.
+    return true; // Already restored. JRaft needs only the index, term and configuration.
   }
 
   /** The image for a checkpoint; FSM thread only. */

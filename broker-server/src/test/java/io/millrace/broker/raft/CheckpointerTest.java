@@ -31,9 +31,9 @@ class CheckpointerTest {
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
 
-  /** While it waits nothing is applied, and the disk may never answer. */
+  /** A blocked checkpoint stalls the state machine, so hung disk detection must see it. */
   @Test
-  void theDiskIsWaitedForAllTheTime() throws IOException {
+  void reportsEveryFsyncAsDiskWait() throws IOException {
     PartitionLog log =
         PartitionLog.open(
             disk,

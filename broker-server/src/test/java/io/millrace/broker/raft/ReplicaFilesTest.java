@@ -24,7 +24,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a replica concludes from its files at a start. */
+/** Tests the startup checks on a replica's files. */
 @Timeout(60)
 class ReplicaFilesTest {
 
@@ -52,12 +52,11 @@ class ReplicaFilesTest {
   }
 
   /**
-   * All was acknowledged, and all is there. But of the marks that say so only an old one is sure to
-   * come back with the power, and then the fsync at the start fails: whoever cuts back to the mark
-   * and goes on as a voter has forgotten what it promised.
+   * After power loss, the stored recovery point can be older than acknowledged entries. If the
+   * startup fsync then fails, truncating to that point and voting could lose those entries.
    */
   @Test
-  void anFsyncThatFailsAtAStartAfterALossOfPowerForgetsNothing() throws Exception {
+  void doesNotVoteIfStartupFsyncFailsAfterPowerLoss() throws Exception {
     int failures = 0;
     for (long seed = 1; seed <= 30; seed++) {
       disk = new SimulatedDisk(seed);
@@ -85,11 +84,11 @@ class ReplicaFilesTest {
         assertThat(votes.state(GROUP).failedAbove()).isNotNull();
         assertThatThrownBy(() -> open(false))
             .isInstanceOf(ReplicaNotStartedException.class)
-            .hasMessageContaining("an fsync failed at the start");
+            .hasMessageContaining("an fsync failed during startup");
       }
       votes.close();
     }
-    assertThat(failures).as("fsyncs that failed").isPositive();
+    assertThat(failures).as("failed fsyncs").isPositive();
   }
 
   private void acknowledge() throws Exception {
@@ -100,7 +99,7 @@ class ReplicaFilesTest {
         votes.saveMarks(Map.of(GROUP, log.syncMark()));
       }
     }
-    // The process does not get to anything else.
+    // Simulate a crash by leaving the log open.
   }
 
   private boolean startFails() throws IOException {

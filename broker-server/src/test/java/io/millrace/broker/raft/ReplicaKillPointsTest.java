@@ -25,10 +25,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /**
- * AckedNeverLost and votes that never go back, with a death between every two file operations of a
- * replica: appends, rolls, truncations at both ends, checkpoints, votes, failed fsyncs.
+ * Crashes a replica between every two file operations and checks that acknowledged entries and
+ * votes survive. Covers appends, rolls, truncations, checkpoints, votes and failed fsyncs.
  *
- * <p>{@code -Dmillrace.killPointSeeds=1000} runs as many random lives, at every point of each.
+ * <p>{@code -Dmillrace.killPointSeeds=1000} sets the number of random scenarios.
  */
 class ReplicaKillPointsTest {
 
@@ -68,7 +68,7 @@ class ReplicaKillPointsTest {
 
   @Test
   @Timeout(120)
-  void everyPointOfAScript() {
+  void survivesEveryKillPointOfFixedScenario() {
     long points = 0;
     for (long seed = 1; seed <= 3; seed++) {
       points += KillPoints.everywhere("script", seed, each -> new ReplicaLife(each, SCRIPT));
@@ -78,12 +78,12 @@ class ReplicaKillPointsTest {
 
   @Test
   @Timeout(7200)
-  void everyPointOfRandomLives() {
+  void survivesEveryKillPointOfRandomScenarios() {
     long points = 0;
     for (long seed = 100; seed < 100 + SEEDS; seed++) {
       points += KillPoints.everywhere("random", seed, each -> new ReplicaLife(each, steps(each)));
     }
-    System.out.println(points + " kill points of " + SEEDS + " random lives of a replica");
+    System.out.println(points + " kill points of " + SEEDS + " random replica scenarios");
     assertThat(points).isGreaterThan(100L * SEEDS);
   }
 
@@ -98,7 +98,7 @@ class ReplicaKillPointsTest {
   }
 
   @Property(tries = 60)
-  void anyOrderOfSteps(
+  void survivesStepsInAnyOrder(
       @ForAll @LongRange(min = 1, max = 1_000_000) long seed,
       @ForAll @Size(min = 1, max = 20) List<Step> steps) {
     KillPoints.somewhere("any order", seed, 8, each -> new ReplicaLife(each, steps));

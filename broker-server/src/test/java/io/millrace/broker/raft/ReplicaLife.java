@@ -33,12 +33,12 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * The files of one replica of policy {@code always} over many processes, driven as {@link Replica}
- * and {@link Replicas} drive them, with JRaft left out; and what they must hold after each death.
+ * Drives the files of a replica with {@code fsync=always} without JRaft, and verifies them after
+ * each crash.
  */
 final class ReplicaLife implements KillPoints.Life {
 
-  /** What a process does to the files. */
+  /** An operation on the replica's files. */
   enum Step {
     APPEND,
     APPEND_MANY,
@@ -47,7 +47,7 @@ final class ReplicaLife implements KillPoints.Life {
     VOTE,
     MARK,
     CHECKPOINT,
-    /** Retention: the log begins later. */
+    /** Retention removes a log prefix. */
     DROP,
     FAILED_FSYNC,
     STOP_AND_START
@@ -79,7 +79,7 @@ final class ReplicaLife implements KillPoints.Life {
   private PartitionLog log;
   private String recoveredBoot;
 
-  // What survives in the heads of the others: the promises of this replica.
+  // The model: the entries and votes that this replica has acknowledged to its peers.
   private final TreeMap<Long, ByteBuffer> entries = new TreeMap<>();
   private final Map<Long, List<ByteBuffer>> everWritten = new HashMap<>();
   private long acknowledged;
@@ -114,7 +114,9 @@ final class ReplicaLife implements KillPoints.Life {
       try {
         votes.close();
       } catch (IOException e) {
-        assertThat(disk.isDead()).as("votes failed alive: %s", e).isTrue();
+        assertThat(disk.isDead())
+            .as("closing the hard state failed without a crash: %s", e)
+            .isTrue();
       }
       votes = null;
     }
@@ -135,11 +137,11 @@ final class ReplicaLife implements KillPoints.Life {
     log = files.log();
   }
 
-  /** What the log asks its owner for. */
+  /** Provides only the callback that the log needs. */
   private static final class TimeOnly implements StateMachineFactory {
     @Override
     public ReplicaStateMachine create(RaftGroup group, PartitionLog ofLog) {
-      throw new UnsupportedOperationException("there is no JRaft here");
+      throw new UnsupportedOperationException("this scenario runs no Raft node");
     }
 
     @Override
@@ -149,7 +151,7 @@ final class ReplicaLife implements KillPoints.Life {
 
     @Override
     public void ended(ReplicaStateMachine stateMachine) {
-      throw new UnsupportedOperationException("there is no JRaft here");
+      throw new UnsupportedOperationException("this scenario runs no Raft node");
     }
   }
 
@@ -221,7 +223,7 @@ final class ReplicaLife implements KillPoints.Life {
     long committed = Math.max(checkpointIndex, log.firstIndex() - 1);
     long keep =
         log.lastIndex() - random.nextInt((int) Math.min(12, log.lastIndex() - committed) + 1);
-    // The leader of the newer term has not got them; Raft takes the acknowledgement back.
+    // A leader of a later term may overwrite acknowledged entries that are uncommitted.
     vote();
     acknowledged = Math.min(acknowledged, keep);
     log.truncateSuffix(keep);
@@ -253,7 +255,7 @@ final class ReplicaLife implements KillPoints.Life {
         .build();
   }
 
-  /** As {@link PrefixRelease#pass}. */
+  /** Mirrors {@code PrefixTruncator.advance}. */
   private void drop() throws IOException {
     checkpoint();
     long offset =
@@ -272,7 +274,7 @@ final class ReplicaLife implements KillPoints.Life {
     log.prefix().deleteDropped(0, 0, 0);
   }
 
-  /** As {@code Replicas.afterFailure}. */
+  /** Mirrors the failure handling in {@link ReplicaManager}. */
   private void failedFsync() throws Exception {
     List<LogEntry> batch = newEntries(1 + random.nextInt(3));
     disk.failSync(1);
@@ -290,10 +292,8 @@ final class ReplicaLife implements KillPoints.Life {
     SyncMark failedAbove = log.syncMark();
     log.close();
     open(failedAbove);
-    assertThat(log.lastIndex()).as("nothing that may not be on disk").isEqualTo(acknowledged);
+    assertThat(log.lastIndex()).as("unsynced entries are truncated").isEqualTo(acknowledged);
   }
-
-  // ------------------------------------------------------------------------------------- checking
 
   @Override
   public void check() throws Exception {
@@ -308,9 +308,9 @@ final class ReplicaLife implements KillPoints.Life {
   }
 
   private void checkFiles() throws IOException {
-    assertThat(log.firstIndex()).as("begin of the log").isLessThanOrEqualTo(highestFirst);
+    assertThat(log.firstIndex()).as("first log index").isLessThanOrEqualTo(highestFirst);
     assertThat(log.lastIndex())
-        .as("acknowledged entries are there")
+        .as("acknowledged entries survive")
         .isGreaterThanOrEqualTo(acknowledged);
     long offset = log.logStart();
     for (long index = log.firstIndex(); index <= log.lastIndex(); index++) {
@@ -329,8 +329,8 @@ final class ReplicaLife implements KillPoints.Life {
     assertThat(log.logEnd()).isEqualTo(offset);
     entries.tailMap(log.lastIndex(), false).clear();
     if (!fsyncFailedJustNow) {
-      // A start has synced what it found. Only a death in the very moment between a failed fsync
-      // and its note leaves nothing that could tell.
+      // Startup fsyncs the recovered entries. That proves nothing only if the crash came between a
+      // failed fsync and the record of that failure.
       acknowledged = log.lastIndex();
     }
     checkVotes();
@@ -342,7 +342,7 @@ final class ReplicaLife implements KillPoints.Life {
     assertThat(state.health()).isEqualTo(StoredHealth.STORED_OK);
     assertThat(state.failedAbove()).isNull();
     Vote found = new Vote(state.term(), state.votedFor());
-    assertThat(found).as("votes never go back").isIn(vote, pendingVote);
+    assertThat(found).as("term and vote never regress").isIn(vote, pendingVote);
     vote = found;
     pendingVote = found;
   }

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a leader says of its group without waiting for anybody. */
+/** Tests a leader's non-blocking view of its followers. */
 @Timeout(60)
 class ReplicaMembersTest {
 
@@ -34,7 +34,7 @@ class ReplicaMembersTest {
   private static final PeerId OTHER = PeerIds.of(2, 0);
   private static final long TERM = 7;
 
-  /** Leads, and was never started. */
+  /** An unstarted node that claims to be the leader. */
   private static final class Leader extends NodeImpl {
     Leader() {
       super("g", SELF);
@@ -78,16 +78,16 @@ class ReplicaMembersTest {
     return new ReplicaMembers(spec, node, () -> TERM, new GroupConfigurations(), null);
   }
 
-  /** It is locked while votes are stored, and event loops ask. */
+  /** Event loops make this call, and the lock is held during hard state fsyncs. */
   @Test
-  void theNodesLockIsNotWaitedFor() {
+  void quorumCheckDoesNotTakeNodeLock() {
     node.lock();
     ReplicaMembers members = members(SELF);
     assertThat(CompletableFuture.supplyAsync(() -> members.majorityConfirms(TERM)).join()).isTrue();
   }
 
   @Test
-  void aStateMachineThatStillLeadsInAnOlderTermIsNotConfirmed() {
+  void quorumCheckFailsForStaleLeaderTerm() {
     assertThat(members(SELF).majorityConfirms(TERM - 2)).isFalse();
   }
 
@@ -106,7 +106,7 @@ class ReplicaMembersTest {
                 new ThreadId(replicator, replicator),
                 "getLastRpcSendTimestamp",
                 Utils.monotonicMs() - lastAnswerMillis)));
-    assertThat(members.isCloseBehind(3, 1000)).as("no member").isFalse();
+    assertThat(members.isCloseBehind(3, 1000)).as("not a member").isFalse();
     return members.isCloseBehind(2, 1000 + lackedEntries);
   }
 
@@ -119,7 +119,7 @@ class ReplicaMembersTest {
   }
 
   @Test
-  void onlyWhoAnswersAndLacksLittleCanLeadAtOnce() {
+  void caughtUpRequiresRecentResponseAndSmallLag() {
     assertThat(isCloseBehind(100, 0)).isTrue();
     assertThat(isCloseBehind(100, ReplicaMembers.MAX_LAG_ENTRIES)).isTrue();
     assertThat(isCloseBehind(100, ReplicaMembers.MAX_LAG_ENTRIES + 1)).isFalse();

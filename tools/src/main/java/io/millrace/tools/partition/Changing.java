@@ -17,16 +17,16 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Partitions whose replicas move, as the metadata and their leaders tell. */
+/** Queries the partition reassignments that are in progress. */
 final class Changing {
 
-  /** One of them. */
+  /** A partition being reassigned, with its target brokers and the brokers it is leaving. */
   record Partition(
       String topic, int partition, int leader, List<Integer> wanted, List<Integer> leaving) {}
 
   private Changing() {}
 
-  /** The newest metadata of a broker that answers. */
+  /** Fetches current metadata from any reachable broker. */
   static MetadataResponse metadata(Admin admin, Duration timeout) throws InterruptedException {
     int broker = Calls.await(admin.describeCluster(), timeout).answeringBroker();
     return Calls.await(admin.brokerMetadata(broker), timeout);
@@ -51,7 +51,7 @@ final class Changing {
     return changing;
   }
 
-  /** Brokers that shall have the partition; none when it does not exist. */
+  /** Returns the partition's target brokers, or an empty list if it does not exist. */
   static List<Integer> wanted(MetadataResponse metadata, String topic, int partition) {
     return metadata.getTopicsList().stream()
         .filter(each -> each.getName().equals(topic))
@@ -68,7 +68,7 @@ final class Changing {
         .toList();
   }
 
-  /** With what each leader says that it does or waits for. */
+  /** Builds a table with the progress reported by each partition's leader. */
   static Rows rows(Admin admin, List<Partition> changing, Duration timeout)
       throws InterruptedException {
     Map<Integer, Map<String, String>> told = new HashMap<>();
@@ -86,9 +86,7 @@ final class Changing {
           each.leader() == 0 ? null : each.leader(),
           each.wanted(),
           each.leaving(),
-          text == null || text.isEmpty()
-              ? each.leader() == 0 ? "has no leader" : "is about to begin"
-              : text);
+          text == null || text.isEmpty() ? each.leader() == 0 ? "no leader" : "pending" : text);
     }
     return rows;
   }
@@ -100,7 +98,7 @@ final class Changing {
     try {
       status = Calls.await(admin.brokerStatus(broker), timeout);
     } catch (MillraceException e) {
-      return Map.of(); // It was the leader a moment ago; the next look finds the next one.
+      return Map.of(); // The leader just failed; its partitions are shown as pending.
     }
     for (ReplicaStatus replica : status.getReplicasList()) {
       texts.put(replica.getTopic() + "/" + replica.getPartition(), replica.getChange());

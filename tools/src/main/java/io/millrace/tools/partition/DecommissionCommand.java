@@ -20,9 +20,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "decommission",
     description = {
-      "Move everything that a broker has to others, and wait until it can be stopped.",
-      "Refused when the others are too few for the replicas. A broker that is lost for good is"
-          + " decommissioned too, so that others take its place."
+      "Move all replicas off a broker and wait until it can be stopped.",
+      "Fails if too few brokers would remain. Also use this to replace the replicas of a"
+          + " permanently lost broker."
     })
 public final class DecommissionCommand implements Callable<Integer> {
   private final MillraceCommand root;
@@ -30,15 +30,17 @@ public final class DecommissionCommand implements Callable<Integer> {
   @Mixin private ConnectOptions connect;
   @Mixin private WaitOptions wait;
 
-  @Parameters(paramLabel = "N", description = "Number of the broker")
+  @Parameters(paramLabel = "N", description = "Broker id")
   private int broker;
 
-  @Option(names = "--cancel", description = "The broker counts again; what has moved stays moved")
+  @Option(
+      names = "--cancel",
+      description = "Cancel decommissioning. Moved replicas do not move back")
   private boolean cancel;
 
   @Option(
       names = "--forget",
-      description = "Afterwards, when the broker is stopped: it is no part of the cluster any more")
+      description = "Remove a decommissioned and stopped broker from the cluster")
   private boolean forget;
 
   DecommissionCommand(MillraceCommand root) {
@@ -48,7 +50,7 @@ public final class DecommissionCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (cancel && forget) {
-      throw new UsageFailure("--cancel and --forget exclude each other");
+      throw new UsageFailure("--cancel and --forget are mutually exclusive");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -63,8 +65,8 @@ public final class DecommissionCommand implements Callable<Integer> {
         root.progress()
             .step(
                 cancel
-                    ? "broker " + broker + " stays"
-                    : "broker " + broker + " is no part of the cluster any more");
+                    ? "broker " + broker + " is no longer being decommissioned"
+                    : "broker " + broker + " was removed from the cluster");
         return ExitCodes.OK;
       }
       Calls.await(
@@ -75,10 +77,10 @@ public final class DecommissionCommand implements Callable<Integer> {
             .step(
                 "broker "
                     + broker
-                    + " has nothing left. Next, in a cluster of this machine: bin/millrace cluster"
-                    + " remove "
+                    + " has no replicas left. For a local cluster, run: bin/millrace"
+                    + " cluster remove "
                     + broker
-                    + "; elsewhere stop it, then: bin/millrace broker decommission "
+                    + ". Otherwise stop the broker and run: bin/millrace broker decommission "
                     + broker
                     + " --forget");
       }

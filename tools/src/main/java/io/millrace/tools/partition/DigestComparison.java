@@ -11,18 +11,18 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Compares digests of the same runs of entries on several brokers. Pure.
+ * The result of comparing the digests of entry ranges across brokers.
  *
- * @param comparedFrom first entry of the first run that all brokers have; 0 = there is none
- * @param comparedTo behind the last one
- * @param differing the first run that is not the same on all, null if all are equal
+ * @param comparedFrom the first index that all brokers have, or 0 if there is none
+ * @param comparedTo the index after the last compared entry
+ * @param mismatch the first range that differs, or null if all are equal
  */
 record DigestComparison(long comparedFrom, long comparedTo, Differing differing) {
 
   /**
-   * A run that is not the same on all brokers. Ends are exclusive.
+   * A range that differs between brokers. Upper bounds are exclusive.
    *
-   * @param groups brokers that have the same, the largest group first
+   * @param groups the brokers grouped by digest, largest group first
    */
   record Differing(
       long firstIndex,
@@ -63,7 +63,7 @@ record DigestComparison(long comparedFrom, long comparedTo, Differing differing)
     long from = 0;
     long to = 0;
     for (Map.Entry<Run, Map<Integer, EntriesDigest>> run : runs.entrySet()) {
-      // What one of them has no longer, or not yet, cannot be compared.
+      // Skip ranges that some broker has deleted or not yet received.
       if (run.getValue().size() < byBroker.size()) {
         continue;
       }

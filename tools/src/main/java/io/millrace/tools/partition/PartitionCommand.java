@@ -5,10 +5,10 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
-/** {@code millrace partition ...}: the replicas of single partitions. */
+/** The {@code millrace partition} command group. */
 @Command(
     name = "partition",
-    description = "Compare, move, salvage and rescue the replicas of partitions.",
+    description = "Verify, reassign, salvage and recover partition replicas.",
     subcommands = {
       PartitionVerifyCommand.class,
       ReassignCommand.class,

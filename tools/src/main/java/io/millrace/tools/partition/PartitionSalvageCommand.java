@@ -28,19 +28,20 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /**
- * {@code millrace partition salvage}: for a partition whose replicas wait because entries can be
- * read nowhere any more. Shows what could be kept, and keeps it when an operator says so.
+ * {@code millrace partition salvage}: reports records that are corrupt on all replicas and lets an
+ * operator accept their loss.
  */
 @Command(
     name = "salvage",
     description = {
-      "Show what can be kept of a partition whose replicas are damaged and wait for each other.",
-      "With --accept-loss-from the records from that offset on, which nobody can read, are given up:"
-          + " the replicas go on with what stands in front of them, and keep their old files aside."
-          + " What any of the replicas can read is put together first. Each broker that was told"
-          + " remembers it until its replica is sound; one that was down has to be told again.",
-      "Of a log whose begin was removed by retention sometimes only what stands behind the damage can"
-          + " be kept. That is shown as keptFromOffset, and --accept-loss-from keptToOffset does it."
+      "Show which records can be kept when no replica can repair a corrupt partition.",
+      "With --accept-loss-from, the replicas combine their readable records, truncate at"
+          + " the first unrecoverable one and quarantine the old files. Each broker remembers"
+          + " the decision until its replica is healthy. Repeat the command for brokers that"
+          + " were down.",
+      "If retention has removed the start of the log, sometimes only the records after"
+          + " the corruption can be kept (keptFromOffset). To accept that, pass the value of"
+          + " keptToOffset."
     })
 final class PartitionSalvageCommand implements Callable<Integer> {
 
@@ -51,16 +52,20 @@ final class PartitionSalvageCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name")
   private String topic;
 
-  @Option(names = "--partition", paramLabel = "P", required = true, description = "The partition")
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      required = true,
+      description = "Partition number")
   private int partition;
 
   @Option(
       names = "--accept-loss-from",
       paramLabel = "OFFSET",
-      description = "Give up what cannot be read, at most from this offset on. Default: only look")
+      description = "Accept the loss of records at or after this offset. Default: report only")
   private Long acceptLossFrom;
 
   PartitionSalvageCommand(MillraceCommand root) {
@@ -70,8 +75,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (acceptLossFrom != null && acceptLossFrom < 0) {
-      throw new UsageFailure(
-          "--accept-loss-from " + acceptLossFrom + " is below 0, the first offset there is");
+      throw new UsageFailure("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -96,10 +100,10 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     }
   }
 
-  /** What is given up: from where the best replica ends to the last record that any could read. */
+  /** The offsets that salvage would discard, combined over all replicas. */
   record Loss(long keptNextOffset, long keptFromOffset, long knownNextOffset) {
 
-    /** Null if no replica waits. */
+    /** Returns null if no replica is waiting for repair. */
     static Loss of(Map<Integer, PartitionSalvageResponse> plans) {
       long kept = -1;
       long from = 0;
@@ -114,7 +118,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       return kept < 0 ? null : new Loss(kept, from, known);
     }
 
-    /** The log began later once, so only what stands behind the damage can be gone on with. */
+    /** Returns whether the start of the log is discarded instead of its end. */
     boolean atBegin() {
       return keptFromOffset > keptNextOffset;
     }
@@ -127,7 +131,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       if (atBegin()) {
         return keptNextOffset + " to " + (keptFromOffset - 1);
       }
-      return keptNextOffset + " to " + (knownNextOffset - 1) + ", and what may have stood behind";
+      return keptNextOffset + " to " + (knownNextOffset - 1) + ", and possibly later offsets";
     }
   }
 
@@ -140,30 +144,29 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     Loss loss = Loss.of(plans);
     if (loss == null) {
       throw new CommandFailure(
-          "no replica of " + topic + "-" + partition + " waits; nothing to do");
+          "no replica of " + topic + "-" + partition + " is waiting for repair; nothing to do");
     }
     if (loss.keptNextOffset() < acceptLossFrom) {
       throw new CommandFailure(
-          "only what is "
+          "only records "
               + (loss.atBegin()
-                  ? "behind the damage, from offset " + loss.keptFromOffset() + " on,"
-                  : "in front of offset " + loss.keptNextOffset())
-              + " can be kept, and --accept-loss-from is "
+                  ? "after the corruption, from offset " + loss.keptFromOffset() + ","
+                  : "before offset " + loss.keptNextOffset())
+              + " can be kept, but --accept-loss-from is "
               + acceptLossFrom
               + "; nothing was changed");
     }
     List<Integer> missed = notTakenBy(plans, ask(admin, replicas, group, acceptLossFrom));
     if (!missed.isEmpty()) {
       throw new CommandFailure(
-          "not taken by "
+          "salvage was not confirmed by "
               + Words.brokers(missed)
-              + ", which did not answer, or whose replica is busy; look again, and give the same"
-              + " command to those that still wait");
+              + " (unreachable or busy); repeat the command if replicas are still waiting");
     }
     return true;
   }
 
-  /** Brokers whose replica waited, and that did not say that they go on now. */
+  /** Returns the brokers that had a waiting replica but did not confirm the salvage. */
   static List<Integer> notTakenBy(
       Map<Integer, PartitionSalvageResponse> plans,
       Map<Integer, PartitionSalvageResponse> answers) {
@@ -173,7 +176,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
         .toList();
   }
 
-  /** A null offset only asks what there is. */
+  /** Sends the request to every replica. A null {@code lossFrom} requests only a report. */
   private Map<Integer, PartitionSalvageResponse> ask(
       Admin admin, TopicDescription.Partition replicas, String group, Long lossFrom)
       throws InterruptedException {
@@ -196,7 +199,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       try {
         answers.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
-        root.progress().step("broker " + each.getKey() + " does not answer: " + e.getMessage());
+        root.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     return answers;
@@ -208,9 +211,9 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     for (TopicDescription.Replica replica : replicas.replicas()) {
       PartitionSalvageResponse plan = plans.get(replica.broker());
       if (plan == null) {
-        rows.add(replica.broker(), "no answer", null, null, null, null);
+        rows.add(replica.broker(), "unreachable", null, null, null, null);
       } else if (!plan.getWaiting()) {
-        rows.add(replica.broker(), "does not wait", null, null, null, null);
+        rows.add(replica.broker(), "not waiting", null, null, null, null);
       } else {
         rows.add(
             replica.broker(),

@@ -33,40 +33,42 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /**
- * {@code millrace partition verify}: whether all replicas of a partition hold the same entries, by
- * index, term and checksum, as far as all of them have applied them.
+ * {@code millrace partition verify}: compares the index, term and checksum of every entry that all
+ * replicas have applied.
  */
 @Command(
     name = "verify",
     description = {
-      "Compare the replicas of a topic's partitions, entry by entry, up to the last one that all of"
-          + " them have applied.",
-      "Each broker reads all that it holds of them; only digests travel. Exit code 1 when replicas"
-          + " differ, cannot be read, or are not all there."
+      "Compare a topic's replicas up to the last entry that all of them have applied.",
+      "Each broker reads its whole log and returns only digests. Exits with 1 if replicas"
+          + " differ, are unreadable or are unavailable."
     })
 final class PartitionVerifyCommand implements Callable<Integer> {
 
-  /** Digests of one answer: where replicas differ, the next question is about one of them. */
+  /** Ranges per comparison. A mismatching range is subdivided again. */
   private static final int RUNS = 64;
 
-  /** A broker reads up to 64 MiB for one answer. */
+  /** A broker reads up to 64 MiB per request. */
   private static final Duration ANSWER_TIMEOUT = Duration.ofSeconds(60);
 
   private final MillraceCommand root;
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name")
   private String topic;
 
-  @Option(names = "--partition", paramLabel = "P", description = "Only this one. Default: all")
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      description = "Partition to verify. Default: all")
   private Integer partition;
 
   PartitionVerifyCommand(MillraceCommand root) {
     this.root = root;
   }
 
-  /** What was found of one partition. */
+  /** The result for one partition. An empty problem means that the replicas are equal. */
   private record Verdict(List<Integer> brokers, DigestComparison compared, String problem) {
     boolean isEqual() {
       return problem.isEmpty();
@@ -115,7 +117,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       try {
         statuses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
-        root.progress().step("broker " + each.getKey() + " does not answer: " + e.getMessage());
+        root.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     return statuses;
@@ -131,7 +133,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     for (TopicDescription.Replica replica : described.replicas()) {
       ReplicaStatus status = statusOf(statuses.get(replica.broker()), described.partition());
       if (status == null) {
-        missing.add("broker " + replica.broker() + " does not answer");
+        missing.add("broker " + replica.broker() + " is unreachable");
       } else if (status.getRole() == ReplicaRole.ROLE_NONE) {
         missing.add(
             "the replica of broker " + replica.broker() + " is down: " + status.getReason());
@@ -164,8 +166,8 @@ final class PartitionVerifyCommand implements Callable<Integer> {
   }
 
   /**
-   * Why no entry was compared; empty if there is none to compare: all replicas end at the same one,
-   * and at least one of them holds nothing up to there, as in a new partition.
+   * Explains why no entry was compared. Returns an empty string if the replicas end at the same
+   * index and have nothing to compare, as in a new partition.
    */
   static String nothingCompared(Map<Integer, ReplicaStatus> replicas) {
     Comparator<Map.Entry<Integer, ReplicaStatus>> byEnd =
@@ -177,7 +179,11 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     long begin =
         replicas.values().stream().mapToLong(ReplicaStatus::getFirstIndex).max().orElseThrow();
     if (begin <= end) {
-      return "nothing could be compared: entries " + begin + " to " + end + " left a log meanwhile";
+      return "nothing could be compared: entries "
+          + begin
+          + " to "
+          + end
+          + " were deleted during the comparison";
     }
     return end == longestEnd
         ? ""
@@ -209,7 +215,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     return DigestComparison.of(asked);
   }
 
-  /** All runs of a range, with as many questions as that takes. */
+  /** Fetches the digests for {@code [from, next)}, using several requests if necessary. */
   private List<EntriesDigest> digests(
       Admin admin, int broker, String group, long from, long next, long each)
       throws InterruptedException {
@@ -229,14 +235,14 @@ final class PartitionVerifyCommand implements Callable<Integer> {
               ANSWER_TIMEOUT);
       all.addAll(answer.getDigestsList());
       if (answer.getNextIndex() <= at) {
-        break; // It has no more of them now.
+        break; // The broker has no more entries.
       }
       at = answer.getNextIndex();
     }
     return all;
   }
 
-  /** The first single entry that differs in a run. */
+  /** Narrows a mismatching range down to its first differing entry. */
   private Differing narrowed(Admin admin, List<Integer> brokers, String group, Differing coarse)
       throws InterruptedException {
     Differing now = coarse;
@@ -245,7 +251,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       if (finer.differing() == null
           || finer.differing().nextIndex() - finer.differing().firstIndex()
               >= now.nextIndex() - now.firstIndex()) {
-        return now; // A part of it has left the logs meanwhile.
+        return now; // Part of the range was deleted concurrently.
       }
       now = finer.differing();
     }

@@ -32,9 +32,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "reassign",
     description = {
-      "Move replicas to other brokers. Prints the plan; --apply carries it out.",
-      "Records go on being produced and read meanwhile. Each replica is filled at its new place"
-          + " before it leaves the old one."
+      "Move replicas to other brokers. Prints the plan; --apply executes it.",
+      "Partitions stay available. Each new replica catches up before the old one is" + " removed."
     })
 final class ReassignCommand implements Callable<Integer> {
   private final MillraceCommand root;
@@ -48,11 +47,11 @@ final class ReassignCommand implements Callable<Integer> {
       description = "Topics. Default with --rebalance and --cancel: all")
   private List<String> topics = List.of();
 
-  /** What to do. */
+  /** The mutually exclusive actions. */
   private static final class Task {
     @Option(
         names = "--rebalance",
-        description = "Even out the replicas over the brokers, moving as few as possible")
+        description = "Balance replicas across brokers with as few moves as possible")
     private boolean rebalance;
 
     @Option(
@@ -60,26 +59,29 @@ final class ReassignCommand implements Callable<Integer> {
         paramLabel = "N,...",
         split = ",",
         description =
-            "Brokers that shall have --partition of TOPIC, the preferred leader first; without"
-                + " --partition every partition of it")
+            "Target brokers, preferred leader first. Applies to all partitions of TOPIC"
+                + " unless --partition is given")
     private List<Integer> brokers;
 
-    @Option(names = "--progress", description = "Show what moves now, and change nothing")
+    @Option(names = "--progress", description = "Show reassignments in progress")
     private boolean progress;
 
     @Option(
         names = "--cancel",
-        description = "Go back to where the replicas were before a move that is under way")
+        description = "Cancel reassignments in progress and restore the previous assignment")
     private boolean cancel;
   }
 
   @ArgGroup(multiplicity = "1")
   private Task task;
 
-  @Option(names = "--partition", paramLabel = "P", description = "Partition; with --brokers")
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      description = "Partition to move; requires --brokers")
   private Integer partition;
 
-  @Option(names = "--apply", description = "Carry the plan out, and wait until it is done")
+  @Option(names = "--apply", description = "Execute the plan and wait for completion")
   private boolean apply;
 
   ReassignCommand(MillraceCommand root) {
@@ -95,11 +97,13 @@ final class ReassignCommand implements Callable<Integer> {
         && (task.brokers.isEmpty() || new HashSet<>(task.brokers).size() < task.brokers.size())) {
       throw new UsageFailure(
           task.brokers.isEmpty()
-              ? "--brokers names none; write it as 1,2,3"
-              : "--brokers " + Words.list(task.brokers) + " names a broker twice; name each once");
+              ? "--brokers is empty; use a list such as 1,2,3"
+              : "--brokers "
+                  + Words.list(task.brokers)
+                  + " contains a duplicate; list each broker once");
     }
     if (partition != null && task.brokers == null) {
-      throw new UsageFailure("--partition " + partition + " is for --brokers only");
+      throw new UsageFailure("--partition " + partition + " requires --brokers");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -119,7 +123,7 @@ final class ReassignCommand implements Callable<Integer> {
         Calls.await(admin.reassign(plan), request());
         if (wait.await(() -> left(admin, plan), root.progress())) {
           requireDone(plan, Changing.metadata(admin, request()));
-          root.progress().step("all replicas are at their new places");
+          root.progress().step("reassignment complete");
         }
       }
       return ExitCodes.OK;
@@ -151,7 +155,7 @@ final class ReassignCommand implements Callable<Integer> {
     return plan;
   }
 
-  /** What the brokers would refuse when it is applied is refused as a plan too. */
+  /** Validates locally, so that a dry run reports the same errors as {@code --apply}. */
   private void requireFit(Admin admin, TopicDescription topic) throws InterruptedException {
     if (task.brokers.size() != topic.replicas()) {
       throw new CommandFailure(
@@ -159,11 +163,11 @@ final class ReassignCommand implements Callable<Integer> {
               + Words.list(task.brokers)
               + " names "
               + Words.count(task.brokers.size(), "broker")
-              + ", and topic "
+              + ", but topic "
               + topic.name()
               + " has "
               + Words.count(topic.replicas(), "replica")
-              + "; name as many");
+              + "; list one broker per replica");
     }
     List<Integer> known =
         Calls.await(admin.describeCluster(), request()).brokers().stream()
@@ -185,13 +189,13 @@ final class ReassignCommand implements Callable<Integer> {
             rows.add(move.getTopic(), move.getPartition(), move.getFromList(), move.getToList()));
     root.output().rows(rows);
     if (plan.isEmpty()) {
-      root.progress().step("nothing has to move");
+      root.progress().step("no replicas need to move");
     } else if (!apply) {
       root.progress()
           .step(
-              "this is a plan of "
+              "the plan moves "
                   + Words.count(plan.size(), "partition")
-                  + "; carry it out with --apply");
+                  + "; execute it with --apply");
     }
   }
 
@@ -206,10 +210,10 @@ final class ReassignCommand implements Callable<Integer> {
                                 move.getTopic().equals(each.topic())
                                     && move.getPartition() == each.partition()))
             .count();
-    return left == 0 ? "" : left + " of " + Words.count(plan.size(), "partition") + " still move";
+    return left == 0 ? "" : left + " of " + Words.count(plan.size(), "partition") + " still moving";
   }
 
-  /** Nothing moves any more also when somebody took the moves back, or deleted the topic. */
+  /** Verifies the final assignment, because cancellation or topic deletion also ends a move. */
   static void requireDone(List<PartitionMove> plan, MetadataResponse metadata) {
     List<String> elsewhere =
         plan.stream()
@@ -223,9 +227,9 @@ final class ReassignCommand implements Callable<Integer> {
             .toList();
     if (!elsewhere.isEmpty()) {
       throw new CommandFailure(
-          "not where the plan has them: "
+          "assignment differs from the plan for "
               + String.join(", ", elsewhere)
-              + "; somebody else has moved them or deleted the topic meanwhile");
+              + "; the partitions were reassigned or deleted concurrently");
     }
   }
 
@@ -235,7 +239,7 @@ final class ReassignCommand implements Callable<Integer> {
             .filter(each -> topics.isEmpty() || topics.contains(each.topic()))
             .toList();
     if (changing.isEmpty()) {
-      root.progress().step("nothing moves");
+      root.progress().step("no reassignments in progress");
       return;
     }
     Calls.await(
@@ -247,7 +251,7 @@ final class ReassignCommand implements Callable<Integer> {
     root.progress().step(takenBack(changing, Changing.metadata(admin, request())));
   }
 
-  /** Where a broker was lost or forgotten since, there is nothing to go back to. */
+  /** Summarizes a cancellation. A move cannot be reverted if its original broker was removed. */
   static String takenBack(List<Changing.Partition> changing, MetadataResponse after) {
     long back =
         changing.stream()
@@ -256,8 +260,8 @@ final class ReassignCommand implements Callable<Integer> {
                     !each.wanted().equals(Changing.wanted(after, each.topic(), each.partition())))
             .count();
     long left = changing.size() - back;
-    return "go back to where they were: "
+    return "reverting "
         + Words.count(back, "partition")
-        + (left == 0 ? "" : "; nothing to go back to: " + Words.count(left, "partition"));
+        + (left == 0 ? "" : "; cannot revert " + Words.count(left, "partition"));
   }
 }

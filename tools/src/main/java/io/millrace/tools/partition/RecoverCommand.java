@@ -41,9 +41,10 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "recover",
     description = {
-      "For partitions, or the metadata group, that lost a majority of their replicas for good:",
-      "shows what is left, and with --unsafe makes them go on with the newest log that is left."
-          + " What only the lost brokers had is given up, also if it was acknowledged."
+      "Recover a partition or the metadata group after the permanent loss of a majority.",
+      "Shows the surviving replicas. With --unsafe, continues from the most up-to-date"
+          + " one. Records stored only on the lost brokers are lost, even if they were"
+          + " acknowledged."
     })
 final class RecoverCommand implements Callable<Integer> {
 
@@ -51,17 +52,19 @@ final class RecoverCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  /** Of what. */
+  /** The Raft groups to recover. */
   private static final class Subject {
-    @Parameters(paramLabel = "TOPIC/P", description = "A partition, as orders/0")
+    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0")
     private String partition;
 
-    @Option(names = "--metadata", description = "The metadata group; first, if it is lost too")
+    @Option(
+        names = "--metadata",
+        description = "The metadata group. Recover it before any partition")
     private boolean metadata;
 
     @Option(
         names = "--all",
-        description = "Every partition that has no leader; with --seen every one")
+        description = "All leaderless partitions; with --seen, all data loss notices")
     private boolean all;
   }
 
@@ -71,28 +74,26 @@ final class RecoverCommand implements Callable<Integer> {
   @Option(
       names = "--broker",
       paramLabel = "N",
-      description = "Broker to ask. Default: the one that answers first")
+      description = "Broker that runs the recovery. Default: the first to respond")
   private Integer broker;
 
   @Option(
       names = "--lost",
       paramLabel = "N,...",
       split = ",",
-      description = "Brokers that are gone for good; every one that does not answer")
+      description = "Permanently lost brokers. Must list every unreachable replica's broker")
   private List<Integer> lost = List.of();
 
-  @Option(names = "--unsafe", description = "Do it; asks for the cluster's name")
+  @Option(names = "--unsafe", description = "Perform the recovery; prompts for the cluster id")
   private boolean unsafe;
 
-  @Option(
-      names = "--seen",
-      description = "Do not show any more what was accepted as lost; changes nothing else")
+  @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery")
   private boolean seen;
 
   @Option(
       names = "--cluster-id",
       paramLabel = "ID",
-      description = "The cluster's name, for scripts: nothing is asked then")
+      description = "Confirm with this cluster id instead of prompting")
   private String clusterId;
 
   RecoverCommand(MillraceCommand root) {
@@ -109,10 +110,10 @@ final class RecoverCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException, IOException {
     if (clusterId != null && !unsafe) {
-      throw new UsageFailure("--cluster-id is for --unsafe only");
+      throw new UsageFailure("--cluster-id requires --unsafe");
     }
     if (subject.partition != null) {
-      PartitionName.parse(subject.partition); // Refused before anybody is asked.
+      PartitionName.parse(subject.partition); // Validate before connecting.
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -142,7 +143,8 @@ final class RecoverCommand implements Callable<Integer> {
       print(left);
       skipped.forEach(root.progress()::step);
       if (!unsafe) {
-        root.progress().step("nothing was changed; --unsafe goes on with the chosen logs");
+        root.progress()
+            .step("nothing was changed; use --unsafe to recover from the chosen replicas");
         return left.isEmpty() ? ExitCodes.FAILED : ExitCodes.OK;
       }
       String name = clusterId == null ? askForName(cluster.clusterId()) : clusterId;
@@ -201,7 +203,7 @@ final class RecoverCommand implements Callable<Integer> {
     return withoutLeader(Calls.await(admin.brokerMetadata(asked), connect.requestTimeout()), lost);
   }
 
-  /** A leader that died is still remembered, so it counts only while its broker is reachable. */
+  /** Metadata can still name a dead leader, so an unreachable leader counts as none. */
   static List<Group> withoutLeader(MetadataResponse metadata, List<Integer> lost) {
     Set<Integer> there =
         metadata.getBrokersList().stream()
@@ -252,15 +254,15 @@ final class RecoverCommand implements Callable<Integer> {
   private String askForName(String expected) throws IOException {
     root.progress()
         .step(
-            "What was acknowledged and only the lost brokers had is given up. To go on, type the"
-                + " cluster's name, "
+            "Acknowledged records stored only on the lost brokers will be lost. To"
+                + " continue, type the cluster id, "
                 + expected
                 + ":");
     var in =
         new BufferedReader(new InputStreamReader(root.terminal().in(), StandardCharsets.UTF_8));
     String typed = in.readLine();
     if (typed == null || !typed.strip().equals(expected)) {
-      throw new CommandFailure("that is not the cluster's name; nothing was changed");
+      throw new CommandFailure("the cluster id does not match; nothing was changed");
     }
     return expected;
   }

@@ -16,10 +16,10 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
-/** {@code millrace replica ...}: one copy of a partition. */
+/** The {@code millrace replica} command group. */
 @Command(
     name = "replica",
-    description = "Work on one copy of a partition.",
+    description = "Manage a single replica of a partition.",
     subcommands = ReplicaCommand.Rebuild.class)
 public final class ReplicaCommand implements Runnable {
   @Spec private CommandSpec spec;
@@ -32,22 +32,22 @@ public final class ReplicaCommand implements Runnable {
   @Command(
       name = "rebuild",
       description = {
-        "Set aside all that a broker has of a partition, and fill it again from the others.",
-        "Refused unless a majority of the replicas has everything without this one."
+        "Quarantine a broker's replica of a partition and resync it from the leader.",
+        "Fails unless the other in-sync replicas form a majority."
       })
   static final class Rebuild implements Callable<Integer> {
     private final MillraceCommand root;
 
     @Mixin private ConnectOptions connect;
 
-    @Parameters(paramLabel = "TOPIC/P", description = "The partition, as orders/0")
+    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0")
     private String partition;
 
     @Option(
         names = "--broker",
         paramLabel = "N",
         required = true,
-        description = "Broker whose replica it is")
+        description = "Broker that hosts the replica")
     private int broker;
 
     Rebuild(MillraceCommand root) {
@@ -66,7 +66,7 @@ public final class ReplicaCommand implements Runnable {
                   + partition
                   + " on broker "
                   + broker
-                  + " is being filled; see: bin/millrace cluster status");
+                  + " is resyncing; see: bin/millrace cluster status");
       return ExitCodes.OK;
     }
   }

@@ -7,11 +7,11 @@ import io.millrace.tools.Words;
 import java.time.Duration;
 import picocli.CommandLine.Option;
 
-/** Whether and how long to wait for moves, which go on without the command too. */
+/** Options for waiting on reassignments, which continue even if the command exits. */
 final class WaitOptions {
   private static final long POLL_MILLIS = 300;
 
-  @Option(names = "--no-wait", description = "Begin the moves, and do not wait for their end")
+  @Option(names = "--no-wait", description = "Start the reassignment without waiting for it")
   private boolean noWait;
 
   @Option(
@@ -19,18 +19,21 @@ final class WaitOptions {
       paramLabel = "TIME",
       defaultValue = "1h",
       converter = Quantities.DurationConverter.class,
-      description = "How long to wait; the moves themselves have no end. Default: ${DEFAULT-VALUE}")
+      description =
+          "Maximum wait. The reassignment continues afterwards. Default: ${DEFAULT-VALUE}")
   private Duration timeout;
 
-  /** One look at the cluster. */
+  /** Polls the cluster for progress. */
   interface Look {
-    /** What is still to be done, as in "3 partitions move"; empty: nothing. */
+    /** Describes the remaining work, or returns an empty string if there is none. */
     String left() throws InterruptedException;
   }
 
   /**
-   * @return false when nobody wants to wait
-   * @throws CommandFailure when something is left after the timeout
+   * Polls until no work remains.
+   *
+   * @return false if {@code --no-wait} was given
+   * @throws CommandFailure on timeout
    */
   boolean await(Look look, Progress progress) throws InterruptedException {
     if (noWait) {
@@ -44,7 +47,8 @@ final class WaitOptions {
             left
                 + " after "
                 + Words.millis(timeout.toMillis())
-                + "; the brokers go on; see: bin/millrace partition reassign --progress");
+                + "; the reassignment continues; see: bin/millrace partition reassign"
+                + " --progress");
       }
       if (progress.due()) {
         progress.show(left);

@@ -13,14 +13,12 @@ import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 
 /**
- * Digests of runs of entries: equal on two replicas if and only if their entries are.
- *
- * <p>Threads: any. Every entry is read and its checksum verified, so a digest also says that all of
- * it can be read.
+ * Computes digests of entry ranges, which {@code partition verify} compares across replicas.
+ * Reading an entry also verifies its checksum.
  */
 final class EntryDigests {
 
-  /** One answer reads no more, so that it comes in time. */
+  /** Limits the bytes read per request, to avoid a timeout. */
   private static final long MAX_BYTES = 64L << 20;
 
   private static final int DIGEST_BYTES = 16;
@@ -39,7 +37,7 @@ final class EntryDigests {
       long next = Math.min(end, (index / each + 1) * each);
       Run run = run(log, index, next);
       if (run == null) {
-        break; // It left the log meanwhile.
+        break; // The range was deleted concurrently.
       }
       response.addDigests(run.digest());
       bytes += run.bytes();
@@ -83,7 +81,7 @@ final class EntryDigests {
     try {
       return MessageDigest.getInstance("SHA-256");
     } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("every Java has SHA-256", e);
+      throw new IllegalStateException("SHA-256 is unavailable", e);
     }
   }
 }

@@ -7,19 +7,19 @@ import io.millrace.protocol.message.TermStart;
 import java.util.List;
 
 /**
- * What one broker has of a group's log.
+ * The state of a replica's log on another broker.
  *
- * @param present false = nothing; all that follows is meaningless then
- * @param votes it takes part in Raft
- * @param whole nothing is known to be missing inside its log, though its tail may be
- * @param term newest one that it has seen
- * @param leads it leads in that term and has applied an entry of it
- * @param firstOffset of the first record at or after {@code firstIndex}
- * @param lastIndex at a leader that of the last proposed entry, written or not
- * @param lastTerm of the last written entry, 0 = none
- * @param damaged what of it cannot be read, ascending
- * @param joins it is being filled for the first time and no member of the group
- * @param logEnd offset behind the last record that it can read
+ * @param present whether the broker has the replica; if false, the other fields are undefined
+ * @param voting whether the replica participates in Raft
+ * @param intact whether the log is free of known gaps, although it may have lost its tail
+ * @param term the latest term the replica has seen
+ * @param leader whether it is the leader and has applied an entry of its term
+ * @param firstOffset offset of the first record at or after {@code firstIndex}
+ * @param lastIndex index of the last entry; on a leader, including entries not yet written
+ * @param lastTerm term of the last written entry, or 0
+ * @param corrupt the unreadable ranges in ascending order
+ * @param joining whether the replica is new and not yet a member
+ * @param logEndOffset the offset after the last readable record
  */
 record PeerLog(
     int broker,
@@ -69,14 +69,16 @@ record PeerLog(
         answer.getLogEnd());
   }
 
-  /** Whether entries can be read here, as far as is known. Ends are exclusive. */
+  /**
+   * Returns whether the entries in {@code [first, next)} are present and not known to be corrupt.
+   */
   boolean canRead(long first, long next) {
     return firstIndex <= first
         && next <= lastIndex + 1
         && damaged.stream().noneMatch(gap -> gap.firstIndex() < next && first < gap.nextIndex());
   }
 
-  /** Raft's order of logs: by the term of the last entry, then by length. */
+  /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
   boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
     return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;
   }

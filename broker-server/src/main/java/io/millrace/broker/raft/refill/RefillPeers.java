@@ -8,30 +8,28 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * The other brokers, as a refill asks them.
- *
- * <p>Threads: one refill's; each call blocks until the answer or its timeout. {@link #cancel} from
- * any.
+ * The requests that a repair sends to other brokers. Calls block until a response or timeout. Only
+ * {@link #cancel} may be called concurrently.
  */
 interface RefillPeers {
 
   /**
-   * A run of entries.
+   * A fetch response.
    *
-   * @param changed the source is not what it was
-   * @param batches one after the other, {@code entries} of them
+   * @param changed whether the source's log or leadership no longer matches the request
+   * @param batches {@code entries} concatenated record batches
    */
   record Entries(boolean changed, int entries, ByteBuffer batches) {}
 
-  /** The answers of those brokers that answer; all are asked at once. */
+  /** Queries the brokers in parallel and returns the state of those that respond. */
   List<PeerLog> states(String group, Collection<Integer> brokers) throws InterruptedException;
 
   Entries fetch(int broker, ReplicaFetchRequest request) throws IOException, InterruptedException;
 
-  /** The newest checkpoint of a broker, null if it has none. */
+  /** Fetches a broker's newest checkpoint, or returns null if it has none. */
   Checkpoint checkpoint(int broker, String group, int partBytes)
       throws IOException, InterruptedException;
 
-  /** Ends the present call, and each later one, with an IOException. */
+  /** Fails the current call and all later calls. */
   void cancel();
 }

@@ -24,31 +24,30 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
- * The side of a refill that gives: a broker's logs as other brokers may copy them.
+ * Serves log state, entries and checkpoints to brokers that are repairing a replica. Checksums are
+ * verified before entries are sent. All public methods return null if the log is not open.
  *
- * <p>Threads: any; reads files. Every entry's checksum is verified before it leaves.
- *
- * <p>Memory: the checkpoints that are being copied, at most {@link #MOST_COPIED}.
+ * <p>Threading: thread-safe; blocks on disk reads.
  */
 public final class ReplicaSource {
 
-  /** Bound of one answer, whatever is asked for; a single larger entry still goes. */
+  /** Maximum response size. A single larger entry is still sent. */
   private static final int MAX_BYTES = 4 << 20;
 
-  /** Checkpoints that are kept from one part to the next; more are read anew for each part. */
+  /** Maximum number of checkpoints cached between the parts of a transfer. */
   static final int MOST_COPIED = 4;
 
   /**
-   * A log that can be read now.
+   * An open log and the status of its replica.
    *
-   * @param replica its name in the group
-   * @param joins it is being filled for the first time and no member
-   * @param membersIndex of the newest configuration in the log, 0 = none, or not asked for
-   * @param votes it takes part in Raft
-   * @param whole nothing is known to be missing inside it
-   * @param leadsInTerm 0 = it does not, or has not applied an entry of its term yet
-   * @param lastIndex at a leader of the last proposed entry, written or not
-   * @param onFailure told of an entry that cannot be read
+   * @param replica the replica's peer id
+   * @param joining whether the replica is new and not yet a member
+   * @param membersIndex index of the latest configuration entry, or 0 if unknown
+   * @param voting whether the replica participates in Raft
+   * @param intact whether the log is free of known gaps
+   * @param leaderTerm the term in which the replica is the confirmed leader, or 0
+   * @param lastIndex index of the last entry; on a leader, including entries not yet written
+   * @param onFailure called when an entry cannot be read
    */
   public record Source(
       String replica,
@@ -63,43 +62,38 @@ public final class ReplicaSource {
       long lastIndex,
       Consumer<Exception> onFailure) {}
 
-  /** Entries as they are stored; {@code changed}: this is no longer what the refill began with. */
+  /** Stored batches, or {@code changed} if the log or leadership no longer matches the request. */
   public record Entries(boolean changed, List<ByteBuffer> batches) {
 
     static final Entries CHANGED = new Entries(true, List.of());
   }
 
-  /**
-   * @param index 0 = there is no such checkpoint
-   */
+  /** A part of a serialized checkpoint. The index is 0 if the checkpoint does not exist. */
   public record CheckpointPart(long index, int totalBytes, ByteBuffer bytes) {
 
     static final CheckpointPart NONE = new CheckpointPart(0, 0, ByteBuffer.allocate(0));
   }
 
-  /** A checkpoint on its way to another broker, as it was when the first part was asked for. */
   private record Copied(long index, long term, byte[] bytes) {}
 
   private final Disk disk;
   private final Function<String, Source> sources;
-  private final Map<String, Copied> copied = new LinkedHashMap<>(); // guarded by itself
+  private final Map<String, Copied> copied = new LinkedHashMap<>(); // Guarded by itself.
 
-  /**
-   * @param sources the log of a group, null if it is not open
-   */
+  /** The {@code sources} function maps a Raft group name to its open log, or to null. */
   public ReplicaSource(Disk disk, Function<String, Source> sources) {
     this.disk = disk;
     this.sources = sources;
   }
 
-  /** Null while the log is not open. */
+  /** Describes a Raft group's local log. */
   public ReplicaStateResponse state(String group) throws IOException {
     Source source = sources.apply(group);
     if (source == null) {
       return null;
     }
     StoredEntries log = source.log();
-    // First what a leader has proposed: what it accepts from now on was not sent to the asker.
+    // Include unwritten proposals: the requester may have acknowledged them before it stopped.
     long lastIndex = Math.max(source.lastIndex(), log.lastIndex());
     EpochTable terms = log.epochs();
     long lastTerm = lastTerm(log, newestCheckpoint(log));
@@ -116,8 +110,8 @@ public final class ReplicaSource {
             .setLeads(
                 source.leadsInTerm() != 0
                     && source.leadsInTerm() == source.term()
-                    // Entries can be committed by the others before they are written here. From the
-                    // first one of its term on, all that is not written yet is of this term too.
+                    // Followers can commit entries before the leader writes them. The term table is
+                    // accurate only once an entry of this term is written locally.
                     && source.leadsInTerm() == lastTerm)
             .setFirstIndex(log.firstIndex())
             .setFirstOffset(log.logStart())
@@ -141,7 +135,7 @@ public final class ReplicaSource {
     return state.build();
   }
 
-  /** Entries from an index on, or null while the log is not open. */
+  /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
   public Entries entries(ReplicaFetchRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
@@ -175,7 +169,7 @@ public final class ReplicaSource {
     return new Entries(false, batches);
   }
 
-  /** Digests of runs of entries, or null while the log is not open. */
+  /** Computes digests of the requested entry ranges. */
   public PartitionDigestsResponse digests(PartitionDigestsRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
@@ -189,7 +183,7 @@ public final class ReplicaSource {
     }
   }
 
-  /** A part of the newest checkpoint; null while the log is not open. */
+  /** Reads a part of the newest checkpoint, or of the one whose transfer is in progress. */
   public CheckpointPart checkpoint(ReplicaCheckpointRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
@@ -207,7 +201,6 @@ public final class ReplicaSource {
     return new CheckpointPart(checkpoint.index(), all.length, ByteBuffer.wrap(all, from, length));
   }
 
-  /** The one of which a part was sent before, if it is asked for; else the newest one. */
   private Copied toCopy(ReplicaCheckpointRequest request, StoredEntries log) throws IOException {
     long wanted = request.getIndex();
     Copied kept;
@@ -218,7 +211,7 @@ public final class ReplicaSource {
         && kept != null
         && kept.index() == wanted
         && fits(kept.index(), kept.term(), log)) {
-      return kept; // Also when there is a newer one by now: half of each would be none.
+      return kept; // Finish this transfer even if a newer checkpoint exists.
     }
     Checkpoint newest = newestCheckpoint(log);
     return newest == null || wanted != 0 && wanted != newest.getIndex()
@@ -228,7 +221,7 @@ public final class ReplicaSource {
 
   private void keepUnless(boolean last, String group, Copied checkpoint) {
     synchronized (copied) {
-      copied.remove(group); // It becomes the youngest.
+      copied.remove(group); // Reinsertion makes it the most recently used.
       if (!last) {
         copied.put(group, checkpoint);
         if (copied.size() > MOST_COPIED) {
@@ -247,7 +240,7 @@ public final class ReplicaSource {
     return null;
   }
 
-  /** Its entry is in the log, or was the last one that left the begin of it. */
+  /** Returns whether the checkpoint's entry is in the log or immediately precedes it. */
   static boolean fits(Checkpoint checkpoint, StoredEntries log) {
     return fits(checkpoint.getIndex(), checkpoint.getTerm(), log);
   }

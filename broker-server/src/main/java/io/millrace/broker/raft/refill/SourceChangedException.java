@@ -2,7 +2,9 @@ package io.millrace.broker.raft.refill;
 
 import java.io.IOException;
 
-/** The source is not what it was when the copy began. */
+/**
+ * Thrown when the source's log or leadership changes during a resync, which must be planned again.
+ */
 final class SourceChangedException extends IOException {
 
   private static final long serialVersionUID = 1;

@@ -13,33 +13,30 @@ import io.millrace.broker.raft.message.GroupConfiguration;
 import java.util.Set;
 
 /**
- * What JRaft takes for its snapshots. At start that is the replica's checkpoint. Later ones are
- * only an index with its term and members: saving one makes JRaft let go of the entries before the
- * one saved last, and that is their whole purpose; see {@code PrefixRelease}.
+ * A JRaft snapshot storage that holds only an index, a term and a configuration, in memory.
  *
- * <p>Durability: none of its own. After a restart JRaft is shown the checkpoint again, which is
- * newer than every index that was saved here, because the checkpoint is written first.
+ * <p>At startup it describes the replica's checkpoint. Later snapshots exist only to make JRaft
+ * truncate its log prefix (see {@code PrefixTruncator}). They need not be durable, because a
+ * checkpoint covering them is written first.
  *
- * <p>A leader opens the last one to tell a follower, which is further behind than JRaft's first
- * entry, from where on it can be served. No byte is ever copied from here.
+ * <p>No snapshot data is ever transferred. InstallSnapshot only tells a follower that it is too far
+ * behind and must resync. The file and lifecycle methods are therefore no-ops.
  *
- * <p>Threads: any.
+ * <p>Threading: thread-safe.
  */
 public final class CheckpointSnapshotStorage implements SnapshotStorage {
 
-  /** Names no place: followers fetch segments from the leader by themselves. */
+  /** A placeholder required by JRaft. */
   public static final String URI = "millrace:checkpoint";
 
   private volatile SnapshotMeta last;
 
-  /**
-   * @param checkpoint null = none yet
-   */
+  /** Creates the storage from the replica's checkpoint, which may be null. */
   public CheckpointSnapshotStorage(Checkpoint checkpoint) {
     this.last = checkpoint == null ? null : metaOf(checkpoint);
   }
 
-  /** Index that JRaft was shown or has saved last, 0 = none. */
+  /** Returns the index of the latest snapshot, or 0 if there is none. */
   public long lastIndex() {
     SnapshotMeta meta = last;
     return meta == null ? 0 : meta.getLastIncludedIndex();
@@ -51,11 +48,9 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
   }
 
   @Override
-  public void shutdown() {
-    // Owns nothing.
-  }
+  public void shutdown() {}
 
-  /** Null only as long as JRaft has every entry from the first one on, so no leader asks. */
+  /** Returns null only while the log is complete, in which case no follower needs a snapshot. */
   @Override
   public SnapshotReader open() {
     SnapshotMeta meta = last;
@@ -83,9 +78,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
   }
 
   @Override
-  public void setSnapshotThrottle(SnapshotThrottle throttle) {
-    // Nothing is copied.
-  }
+  public void setSnapshotThrottle(SnapshotThrottle throttle) {}
 
   private static SnapshotMeta metaOf(Checkpoint checkpoint) {
     int count = checkpoint.getConfigurationsCount();
@@ -95,9 +88,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
         count == 0 ? null : checkpoint.getConfigurations(count - 1).getConfiguration());
   }
 
-  /**
-   * @param members in force at the index, null = not known
-   */
+  /** Builds snapshot metadata. {@code members} is the configuration at the index, or null. */
   public static SnapshotMeta meta(long index, long term, GroupConfiguration members) {
     SnapshotMeta.Builder meta =
         SnapshotMeta.newBuilder().setLastIncludedIndex(index).setLastIncludedTerm(term);
@@ -124,9 +115,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public void shutdown() {
-      // Owns nothing.
-    }
+    public void shutdown() {}
 
     @Override
     public SnapshotMeta load() {
@@ -154,9 +143,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public void close() {
-      // Owns nothing.
-    }
+    public void close() {}
   }
 
   private final class Writer extends SnapshotWriter {
@@ -167,9 +154,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public void shutdown() {
-      // Owns nothing.
-    }
+    public void shutdown() {}
 
     @Override
     public boolean saveMeta(SnapshotMeta meta) {
@@ -203,13 +188,9 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public void close() {
-      // Owns nothing.
-    }
+    public void close() {}
 
     @Override
-    public void close(boolean keepDataOnError) {
-      // Owns nothing.
-    }
+    public void close(boolean keepDataOnError) {}
   }
 }

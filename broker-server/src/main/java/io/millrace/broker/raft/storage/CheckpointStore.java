@@ -14,21 +14,19 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * The two newest checkpoints of a replica: everything it needs of the log before their index.
+ * Stores the two newest checkpoints of a replica. A checkpoint is a snapshot of the state machine
+ * (Raft section 7); it contains no records.
  *
  * <pre>
  * offset size
- * 0      8    magic "MRCP", format version 1, check: see {@link FormatField}
- * 8      4    length of the payload
- * 12     4    CRC-32C of the payload
- * 16     n    Checkpoint
+ * 0      8    {@link FileHeader} with magic "MRCP" and version 1
+ * 8      ...  {@link ChecksummedRecord} containing a Checkpoint
  * </pre>
  *
- * <p>Durability: {@link #write} returns after the file is fsynced, renamed over the older of the
- * two generations, and the directory fsynced. A crash at any point leaves the newer one in place.
- * The caller makes the log durable up to the checkpoint's index first.
+ * <p>Durability: {@link #write} atomically replaces the older generation, so the newer one survives
+ * any crash. The caller must first fsync the log up to the checkpoint index.
  *
- * <p>Threads: any.
+ * <p>Threading: thread-safe.
  */
 public final class CheckpointStore {
 
@@ -40,7 +38,7 @@ public final class CheckpointStore {
   private static final String TEMPORARY = "checkpoint.tmp";
   private static final String ASIDE = ".aside-";
 
-  /** A generation that exists and cannot be used, with the reason. */
+  /** A checkpoint file that failed validation. */
   public record Damaged(Path file, String reason) {}
 
   private final Disk disk;
@@ -56,9 +54,9 @@ public final class CheckpointStore {
   }
 
   /**
-   * Reads both generations; changes nothing.
+   * Reads both generations without modifying them.
    *
-   * @throws IOException if a file cannot be read, or was written by a newer version
+   * @throws IOException if a file cannot be read or has a newer format
    */
   public static CheckpointStore open(Disk disk, Path directory) throws IOException {
     CheckpointStore store = new CheckpointStore(disk, directory);
@@ -79,12 +77,12 @@ public final class CheckpointStore {
     return store;
   }
 
-  /** Where the two generations of a replica are, if they are there. */
+  /** Returns the paths of both generations, whether or not they exist. */
   public static List<Path> files(Path directory) {
     return Stream.of(NAMES).map(directory::resolve).toList();
   }
 
-  /** The format version in a file's header; {@link #NO_FORMAT} if it has none. */
+  /** Returns a file's format version, or {@link #NO_FORMAT} if it has no valid header. */
   public static int formatOf(Disk disk, Path path) throws IOException {
     return FormatField.read(disk, path, MAGIC);
   }
@@ -124,7 +122,7 @@ public final class CheckpointStore {
     }
   }
 
-  /** The readable checkpoints, newest first. */
+  /** Returns the valid checkpoints found by {@link #open}, newest first. */
   public List<Checkpoint> checkpoints() {
     return List.copyOf(valid);
   }
@@ -133,21 +131,20 @@ public final class CheckpointStore {
     return List.copyOf(damaged);
   }
 
-  /** Index of the newest checkpoint, 0 if there is none. */
+  /** Returns the index of the newest checkpoint, or 0 if there is none. */
   public synchronized long newestIndex() {
     return Math.max(indexes[0], indexes[1]);
   }
 
-  /** Index that both generations reach: with it, a start does well with either of them. */
+  /** Returns the highest index that both generations cover. */
   public synchronized long oldestIndex() {
     return Math.min(indexes[0], indexes[1]);
   }
 
   /**
-   * Puts a copy of the newest checkpoint in the place of the older one, so that what the log holds
-   * up to its index is needed by neither.
+   * Overwrites the older generation with the newer one, so that neither needs earlier log entries.
    *
-   * @throws IOException also if the newest one cannot be read back
+   * @throws IOException if the newest checkpoint is missing or corrupt, or the write fails
    */
   public synchronized void copyNewest() throws IOException {
     Path newest = directory.resolve(NAMES[1 - nextGeneration]);
@@ -162,8 +159,8 @@ public final class CheckpointStore {
   }
 
   /**
-   * Moves the checkpoints above an index out of the way, durably: the log that they speak of is
-   * about to be cut. A damaged one goes too, since nobody knows what it speaks of.
+   * Durably quarantines checkpoints above an index, before the log is truncated there. Corrupt
+   * files are quarantined too, because their index is unknown.
    */
   public synchronized void setAsideAbove(long index) throws IOException {
     for (int generation = 0; generation < NAMES.length; generation++) {
@@ -179,7 +176,7 @@ public final class CheckpointStore {
     nextGeneration = indexes[0] <= indexes[1] ? 0 : 1;
   }
 
-  /** A name that nothing has: what was set aside before stays. */
+  /** Returns an unused name, so that files quarantined earlier are preserved. */
   private Path freeAside(String name) {
     int n = 1;
     while (disk.exists(directory.resolve(name + ASIDE + n))) {

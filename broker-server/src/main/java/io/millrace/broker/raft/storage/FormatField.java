@@ -8,16 +8,17 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 
 /**
- * The first eight bytes of checkpoints and votes files, the same in every version of them:
+ * The header of checkpoint and hard state files. Its layout is the same in every format version.
  *
  * <pre>
+ * offset size
  * 0      4    magic
  * 4      2    format version
- * 6      2    the low half of the CRC-32C of the six bytes before
+ * 6      2    low 16 bits of the CRC-32C of bytes 0 to 5
  * </pre>
  *
- * <p>The check tells a file of a newer version, which nobody may touch, from a flipped bit, which
- * the other copy of the file makes good.
+ * <p>The checksum distinguishes a newer format, which must not be modified, from a flipped bit,
+ * which is repaired from the second copy.
  */
 final class FormatField {
 
@@ -34,7 +35,7 @@ final class FormatField {
     target.putShort((short) Crc32c.of(target, start, CHECK_OFFSET));
   }
 
-  /** The version in the first bytes of a file; {@link #NONE} if they are none of this magic. */
+  /** Returns the format version, or {@link #NONE} if the header is invalid. */
   static int parse(ByteBuffer all, int magic) {
     boolean intact =
         all.limit() >= BYTES
@@ -43,7 +44,7 @@ final class FormatField {
     return intact ? all.getShort(VERSION_OFFSET) : NONE;
   }
 
-  /** As {@link #parse}; {@link #NONE} also if the file is missing or too short. */
+  /** Returns a file's format version, or {@link #NONE} if the file or a valid header is missing. */
   static int read(Disk disk, Path path, int magic) throws IOException {
     if (!disk.exists(path)) {
       return NONE;
@@ -59,8 +60,8 @@ final class FormatField {
         path
             + " has format version "
             + stored
-            + "; this broker knows version "
+            + ", but this broker supports version "
             + known
-            + ": start it with the newer broker that wrote it");
+            + "; use the newer broker that wrote it");
   }
 }

@@ -20,11 +20,10 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 
 /**
- * The configuration entries of one group's log, in memory: there is one per election or change of
- * members. With them at hand, a log entry's kind and members need no read, and a checkpoint can
- * name the members at its index.
+ * An in-memory index of the configuration entries in a Raft log. JRaft appends one per election and
+ * membership change. Also converts configurations between JRaft's types and the stored form.
  *
- * <p>Threads: any.
+ * <p>Threading: thread-safe.
  */
 public final class GroupConfigurations {
 
@@ -42,7 +41,7 @@ public final class GroupConfigurations {
     byIndex.clear();
   }
 
-  /** The log begins later: only the one in force at its begin is needed of those before. */
+  /** Drops entries before {@code firstIndex}, except the one still in effect there. */
   public synchronized void forgetBefore(long firstIndex) {
     Long inForce = byIndex.lowerKey(firstIndex);
     if (inForce != null) {
@@ -50,7 +49,7 @@ public final class GroupConfigurations {
     }
   }
 
-  /** Members in force at an index; null if none is known. */
+  /** Returns the configuration in effect at an index, or null if unknown. */
   public synchronized GroupConfiguration inForceAt(long index) {
     Map.Entry<Long, ConfigurationAt> last = byIndex.floorEntry(index);
     return last == null ? null : last.getValue().getConfiguration();
@@ -60,42 +59,37 @@ public final class GroupConfigurations {
     return byIndex.get(index);
   }
 
-  /** All entries at or below the index, ascending: what a checkpoint stores. */
+  /** Returns the entries at or below an index in ascending order. */
   public synchronized List<ConfigurationAt> upTo(long index) {
     return new ArrayList<>(byIndex.headMap(index, true).values());
   }
 
-  /** All entries above the index, ascending. */
   synchronized List<ConfigurationAt> after(long index) {
     return new ArrayList<>(byIndex.tailMap(index, false).values());
   }
 
-  /** The newest configuration, null if there is none. */
+  /** Returns the latest configuration, or null if there is none. */
   public synchronized ConfigurationAt newest() {
     Map.Entry<Long, ConfigurationAt> last = byIndex.lastEntry();
     return last == null ? null : last.getValue();
   }
 
-  /** The newest configuration is the joint stage of a change (Raft section 6). */
+  /** Returns whether the latest configuration is a joint consensus (Raft section 6). */
   public boolean isChanging() {
     ConfigurationAt newest = newest();
     return newest != null && newest.getConfiguration().getOldPeersCount() > 0;
   }
 
-  /** Learners of the newest configuration. */
   public Collection<PeerId> newestLearners() {
     ConfigurationAt newest = newest();
     return newest == null ? List.of() : peers(newest.getConfiguration().getLearnersList());
   }
 
-  /** Voters of the newest configuration, empty if there is none. */
+  /** Returns the voters of the latest configuration, or an empty list if there is none. */
   public synchronized Collection<PeerId> newestPeers() {
     Map.Entry<Long, ConfigurationAt> last = byIndex.lastEntry();
     return last == null ? List.of() : peers(last.getValue().getConfiguration().getPeersList());
   }
-
-  // --------------------------------------------------------------------- to and from JRaft and the
-  // log
 
   static ByteBuffer toBatch(LogEntry entry) {
     return ControlBatch.encode(ControlType.CONF, fromEntry(entry));
@@ -129,7 +123,7 @@ public final class GroupConfigurations {
 
   static void fill(LogEntry entry, GroupConfiguration configuration) {
     entry.setPeers(peers(configuration.getPeersList()));
-    // JRaft tells "no joint stage" by null.
+    // JRaft expects null, not an empty list, outside joint consensus.
     entry.setOldPeers(orNull(peers(configuration.getOldPeersList())));
     entry.setLearners(orNull(peers(configuration.getLearnersList())));
     entry.setOldLearners(orNull(peers(configuration.getOldLearnersList())));

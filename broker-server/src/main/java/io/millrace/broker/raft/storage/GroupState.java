@@ -4,18 +4,19 @@ import io.millrace.broker.log.SyncMark;
 import io.millrace.broker.raft.message.StoredHealth;
 
 /**
- * What must survive about one replica besides its log.
+ * The persistent state of a replica apart from its log: Raft's {@code currentTerm} and {@code
+ * votedFor} (Raft figure 2), plus any known storage faults.
  *
- * @param term newest term that this replica has seen
- * @param votedFor peer that got its vote in that term, empty = nobody
- * @param health whether the replica may take part in Raft
- * @param reason why it is not OK, empty if it is
- * @param mark what is certainly on disk of its log, null = nothing known
- * @param failedBehind an fsync failed behind this entry: nothing above it may be kept, though it
- *     can be read from the page cache, and a later fsync says nothing about it; -1 = none failed
- * @param damagedIndex with {@code STORED_DAMAGED}: an entry that cannot be read; else 0
- * @param lossPermittedFrom from this offset on an operator gives up what nobody can read any more,
- *     until the health is OK; {@link #NO_LOSS} = nobody does
+ * @param term the latest term this replica has seen
+ * @param votedFor the peer it voted for in that term, or empty
+ * @param health whether the replica may participate in Raft
+ * @param reason why the replica is unhealthy, or empty
+ * @param recoveryPoint the position up to which the log is known to be fsynced, or null
+ * @param syncFailedAfter the last durable index before a failed fsync, or -1. Later entries must be
+ *     truncated: they may exist only in the page cache, even if another fsync succeeds.
+ * @param corruptIndex an unreadable entry if the health is {@code STORED_DAMAGED}, otherwise 0
+ * @param lossPermittedFrom the offset from which an operator has accepted the loss of unrecoverable
+ *     records, or {@link #NO_LOSS}
  */
 public record GroupState(
     long term,
@@ -44,7 +45,9 @@ public record GroupState(
         newTerm, newVotedFor, health, reason, mark, failedBehind, damagedIndex, lossPermittedFrom);
   }
 
-  /** What an operator gave up is over when the replica is sound: the next damage is another one. */
+  /**
+   * Becoming healthy revokes the permission to lose data, so that it cannot apply to a later fault.
+   */
   GroupState withHealth(StoredHealth newHealth, String newReason) {
     return new GroupState(
         term,
@@ -79,7 +82,7 @@ public record GroupState(
         term, votedFor, health, reason, mark, index, damagedIndex, lossPermittedFrom);
   }
 
-  /** With what is wrong according to a state that was not stored: that is so all the same. */
+  /** Copies the faults from a state that could not be persisted. */
   GroupState withTroublesOf(GroupState other) {
     boolean sick = other.health != StoredHealth.STORED_OK;
     boolean failed = other.failedBehind != NO_FAILURE;

@@ -20,16 +20,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * JRaft's log, kept in the partition's segments: the stored batches are the Raft entries.
+ * Implements JRaft's log storage on the partition log. Each record batch is one Raft entry, so data
+ * is written only once.
  *
- * <p>Threads: appends, truncation and reset come from JRaft's log thread of the group, the only
- * writer of its segments; reads come from many threads, also while it writes.
+ * <p>Threading: the group's JRaft log thread is the only writer. Reads may run concurrently on any
+ * thread.
  *
- * <p>Durability: {@link #appendEntries} returns after the topic's fsync policy is satisfied; JRaft
- * counts this replica's acknowledgement right after.
+ * <p>Durability: {@link #appendEntries} returns once the topic's fsync policy is satisfied. JRaft
+ * then counts this replica towards the commit quorum.
  *
- * <p>Errors: never thrown into JRaft, which would lose closures; answered as "nothing stored" or
- * "no such entry", which stops the node, and reported to the replica with their cause.
+ * <p>Exceptions go to the failure callback, and JRaft sees a failed result. Throwing into JRaft
+ * would leave pending proposals without a response.
  */
 public final class SegmentLogStorage implements LogStorage {
 
@@ -42,15 +43,17 @@ public final class SegmentLogStorage implements LogStorage {
   private final Runnable onWritten;
   private final Consumer<Exception> onFailure;
 
-  /** JRaft asks for no entry below any more, except where it had just looked at its bounds. */
+  /** The first index in JRaft's view. Only reads already in flight can request earlier entries. */
   private volatile long firstIndexOfRaft;
 
   private volatile Runnable onPrefix = () -> {};
 
   /**
-   * @param checkpoint what the replica starts from, null = from the log's first entry
-   * @param onWritten called after each append and truncation, on the log thread
-   * @param onFailure told of the first cause of every failed read or write; any thread
+   * Creates the storage. Call {@link #load} before starting the node.
+   *
+   * @param checkpoint the checkpoint to start from, or null to replay the whole log
+   * @param onWritten called on the log thread after each append and truncation
+   * @param onFailure called on any thread when a read or write fails
    */
   public SegmentLogStorage(
       String group,
@@ -68,8 +71,8 @@ public final class SegmentLogStorage implements LogStorage {
   }
 
   /**
-   * Reads the configuration entries that the log holds beyond the checkpoint. Done before the node
-   * starts, because JRaft hangs in its own shutdown when a storage fails to initialise.
+   * Loads the configuration history from the checkpoint and the log. This is separate from {@link
+   * #init} because JRaft hangs on shutdown if a storage fails to initialize.
    */
   public void load() throws IOException {
     long replayFrom = log.firstIndex();
@@ -81,7 +84,7 @@ public final class SegmentLogStorage implements LogStorage {
     firstIndexOfRaft = log.firstIndex();
   }
 
-  /** Told on the log thread whenever {@link #firstIndexOfRaft} has moved. */
+  /** Sets a listener that runs on the log thread when {@link #raftFirstIndex()} advances. */
   public void onPrefix(Runnable listener) {
     onPrefix = listener;
   }
@@ -110,7 +113,7 @@ public final class SegmentLogStorage implements LogStorage {
 
   @Override
   public void shutdown() {
-    // The replica closes the log after the node has ended, because reads can still come here.
+    // Reads can still arrive. Replica closes the log after the node has stopped.
   }
 
   @Override
@@ -123,10 +126,10 @@ public final class SegmentLogStorage implements LogStorage {
     return log.lastIndex();
   }
 
-  /** Also finds what is dropped and not deleted: the caller may have looked at old bounds. */
+  /** Also finds entries that are awaiting deletion, because the caller's bounds may be stale. */
   @Override
   public LogEntry getEntry(long index) {
-    // Before the term: a configuration is forgotten only when its entry cannot be found any more.
+    // Read this before the term: a configuration is evicted only after its entry is deleted.
     ConfigurationAt configuration = configurations.at(index);
     long term = getTerm(index);
     return term == 0 ? null : new StoredEntry(this, index, term, configuration);
@@ -139,13 +142,13 @@ public final class SegmentLogStorage implements LogStorage {
       term = log.prefix().termOfDropped(index);
     }
     if (term == 0 && checkpoint != null && checkpoint.getIndex() == index) {
-      // All entries up to the checkpoint are gone, and JRaft asks for the term of the last one.
+      // The entry has been deleted, but the checkpoint records its term.
       term = checkpoint.getTerm();
     }
     return term;
   }
 
-  /** The batch of a data entry, or null if it is gone or after a failure that was reported. */
+  /** Returns the batch of a data entry, or null if the log is closed or a failure was reported. */
   ByteBuffer readData(long index) {
     try {
       ByteBuffer batch = log.read(index);
@@ -153,8 +156,8 @@ public final class SegmentLogStorage implements LogStorage {
         batch = log.prefix().readDropped(index);
       }
       if (batch == null && !log.isClosed()) {
-        // Its replicator would never go on; a replica that starts again knows the new bounds.
-        onFailure.accept(new IOException("entry " + index + " left the log while it was read"));
+        // The replicator cannot recover from this. A restart reloads the log bounds.
+        onFailure.accept(new IOException("entry " + index + " was deleted while being read"));
       }
       return batch;
     } catch (IOException | RuntimeException e) {
@@ -176,7 +179,7 @@ public final class SegmentLogStorage implements LogStorage {
           new io.millrace.broker.log.LogEntry(
               entry.getId().getIndex(), entry.getId().getTerm(), batchOf(entry)));
     }
-    // Before the entries can be seen: a checkpoint behind them has to name these members.
+    // Record configurations first, so that any checkpoint covering these entries includes them.
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
         configurations.add(GroupConfigurations.at(entry));
@@ -194,7 +197,7 @@ public final class SegmentLogStorage implements LogStorage {
 
   private static ByteBuffer batchOf(LogEntry entry) {
     return switch (entry.getType()) {
-      // The same buffer is read by replicators at the same time: never move its position.
+      // Replicators read this buffer concurrently, so its position must not change.
       case ENTRY_TYPE_DATA -> entry.getData().duplicate();
       case ENTRY_TYPE_CONFIGURATION -> GroupConfigurations.toBatch(entry);
       default ->
@@ -203,7 +206,7 @@ public final class SegmentLogStorage implements LogStorage {
     };
   }
 
-  /** Deletes nothing: JRaft has moved its own first index, and retention decides about files. */
+  /** Only records JRaft's new first index. {@code PrefixTruncator} deletes the files. */
   @Override
   public boolean truncatePrefix(long firstIndexKept) {
     firstIndexOfRaft = Math.max(firstIndexOfRaft, firstIndexKept);
@@ -214,7 +217,7 @@ public final class SegmentLogStorage implements LogStorage {
   @Override
   public boolean truncateSuffix(long lastIndexKept) {
     try {
-      LOG.info("{}: cutting the log from {} back to {}", group, log.lastIndex(), lastIndexKept);
+      LOG.info("{}: truncating the log from index {} to {}", group, log.lastIndex(), lastIndexKept);
       log.truncateSuffix(lastIndexKept);
       configurations.truncateSuffix(lastIndexKept);
     } catch (IOException | RuntimeException e) {
@@ -226,14 +229,14 @@ public final class SegmentLogStorage implements LogStorage {
   }
 
   /**
-   * Refused: JRaft drops a whole log only when a snapshot contradicts it, which here is damage to
-   * be looked at and never to be resolved by deleting.
+   * Always fails. JRaft resets a log only when it contradicts a snapshot. Here that indicates
+   * corruption, which must not be resolved by deleting data.
    */
   @Override
   public boolean reset(long nextLogIndex) {
     onFailure.accept(
         new IllegalStateException(
-            "a reset of the log to index " + nextLogIndex + " was asked for and refused"));
+            "JRaft's request to reset the log to index " + nextLogIndex + " was rejected"));
     return false;
   }
 }

@@ -8,12 +8,11 @@ import io.millrace.broker.raft.message.ConfigurationAt;
 import java.nio.ByteBuffer;
 
 /**
- * An entry that lies in the segments. Its index, term, kind and members are known without a read;
- * its data is read when asked for, since JRaft looks up entries for their term alone at every
- * heartbeat.
+ * A JRaft log entry that reads its data lazily, because JRaft fetches entries on every heartbeat
+ * only to check their term.
  *
- * <p>Errors: data that cannot be read is reported to the replica, which stops, and {@link #getData}
- * throws: an entry without its data must never be sent or applied.
+ * <p>If the read fails, the replica stops and {@link #getData} throws, so an entry is never
+ * replicated or applied without its data.
  */
 final class StoredEntry extends LogEntry {
 

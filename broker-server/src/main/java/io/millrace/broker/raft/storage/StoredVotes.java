@@ -16,10 +16,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * The votes files as they are, for whoever only looks. A running broker appends to one after the
- * other, so for a moment they differ.
- *
- * <p>Threads: any.
+ * Reads and compares the hard state files without modifying them, for the inspection tools. The two
+ * copies differ briefly whenever a running broker appends to them.
  */
 public final class StoredVotes {
 
@@ -62,19 +60,19 @@ public final class StoredVotes {
     }
   }
 
-  /** Both files and what is wrong with them. */
+  /** The contents of both copies and the problems found in them. */
   public record Report(Copy a, Copy b, List<LogProblem> problems) {
 
     public Report {
       problems = List.copyOf(problems);
     }
 
-    /** The one that a start would take; both are equal if nothing is wrong. */
+    /** Returns the copy that a starting broker would use. */
     public Copy better() {
       return !a.clean() || b.clean() && b.lastSequence() > a.lastSequence() ? b : a;
     }
 
-    /** The sync mark of a group, null if none is stored. */
+    /** Returns a Raft group's stored recovery point, or null. */
     public SyncMark mark(String group) {
       GroupRecord record = better().latest().get(group);
       return record == null || record.getMarkIndex() == 0
@@ -85,7 +83,6 @@ public final class StoredVotes {
 
   private StoredVotes() {}
 
-  /** True for the name of a votes file. */
   public static boolean isVotesFile(Path file) {
     String name = file.getFileName().toString();
     return name.equals(VotesJournal.FILE_A) || name.equals(VotesJournal.FILE_B);
@@ -115,7 +112,7 @@ public final class StoredVotes {
     return new Copy(file, records, content.end(), content.clean(), content.readable());
   }
 
-  /** Reads both and compares them; looks again while they differ and {@code patience} lasts. */
+  /** Compares both copies. Retries while there are problems, as long as the retry policy allows. */
   public static Report verify(Disk disk, Path directory, Patience patience) throws IOException {
     int attempt = 0;
     while (true) {
@@ -137,13 +134,13 @@ public final class StoredVotes {
               b.file(),
               "it has "
                   + b.records().size()
-                  + " records up to number "
+                  + " records up to sequence "
                   + b.lastSequence()
                   + ", votes.a has "
                   + a.records().size()
                   + " up to "
                   + a.lastSequence()
-                  + ": a write was cut off between them; the next start makes them equal"));
+                  + ": a write was interrupted; the next start repairs this"));
     }
     return new Report(a, b, problems);
   }
@@ -158,14 +155,13 @@ public final class StoredVotes {
               file,
               "format version "
                   + format
-                  + ", this version knows up to "
+                  + ", but the newest supported version is "
                   + VotesJournal.FORMAT_VERSION));
       return new Copy(file, List.of(), 0, false, false);
     }
     if (format != VotesJournal.FORMAT_VERSION) {
       problems.add(
-          new LogProblem(
-              Severity.DAMAGE, file, "it is missing, or does not begin as a votes file"));
+          new LogProblem(Severity.DAMAGE, file, "the file is missing or has an invalid header"));
       return new Copy(file, List.of(), 0, false, false);
     }
     Copy copy = read(disk, file);
@@ -174,9 +170,9 @@ public final class StoredVotes {
           new LogProblem(
               Severity.DAMAGE,
               file,
-              "what follows its "
+              "invalid data follows "
                   + copy.records().size()
-                  + " good records, at position "
+                  + " valid records, at position "
                   + copy.end()
                   + ", is none"));
     }

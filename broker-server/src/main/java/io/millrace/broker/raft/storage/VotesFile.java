@@ -12,21 +12,15 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * One of the two copies of the votes.
+ * One of the two copies of the hard state journal.
  *
  * <pre>
  * offset size
- * 0      8    magic "MRVJ", format version 1, check: see {@link FormatField}
- * 8      ...  records, then zeros to the end of the pre-allocated file
- *
- * record
- * 0      4    length of the payload, never 0
- * 4      4    CRC-32C of the payload
- * 8      n    GroupRecord
+ * 0      8    {@link FileHeader} with magic "MRVJ" and version 1
+ * 8      ...  one {@link ChecksummedRecord} per GroupRecord, then zeros to the end of the file
  * </pre>
  *
- * <p>Durability: {@link #append} returns after fdatasync. The file is written full of zeros when it
- * is made, so that votes need no space on a full disk.
+ * <p>The file is preallocated with zeros, so that elections work on a full disk.
  */
 final class VotesFile implements AutoCloseable {
 
@@ -63,11 +57,7 @@ final class VotesFile implements AutoCloseable {
     this.size = size;
   }
 
-  /**
-   * Makes a file with these records, on disk when this returns except for its directory entry.
-   *
-   * @param leastBytes of the file
-   */
+  /** Creates and fsyncs a file of at least {@code minBytes}. The caller fsyncs the directory. */
   static VotesFile create(Disk disk, Path path, List<GroupRecord> records, int leastBytes)
       throws IOException {
     ByteBuffer body = encode(records);
@@ -94,30 +84,30 @@ final class VotesFile implements AutoCloseable {
     }
   }
 
-  /** Opens a file that {@link #read} found whole, to append after its last record. */
+  /** Opens a clean file for appending after its last record. */
   static VotesFile open(Disk disk, Path path, Content content) throws IOException {
     DiskFile file = disk.open(path, false);
     return new VotesFile(file, content.end(), file.size());
   }
 
-  /** Makes one file equal to another; it needs no space if it has the size already. */
+  /** Overwrites one copy with the other in place, which normally needs no free space. */
   static void copy(Disk disk, Path from, Path to) throws IOException {
     try (DiskFile source = disk.open(from, false);
         DiskFile target = disk.open(to, true)) {
       ByteBuffer all = ByteBuffer.allocate(Math.toIntExact(Math.max(source.size(), target.size())));
       ByteBuffer content = all.duplicate().limit(Math.toIntExact(source.size()));
       if (!source.readFully(content, 0)) {
-        throw new IOException(from + " became shorter while it was read");
+        throw new IOException(from + " was truncated while being read");
       }
-      target.write(all, 0); // Behind a shorter one there are zeros, as there have to be.
+      target.write(all, 0); // Pads with zeros if the source is shorter.
       target.sync();
     }
   }
 
   /**
-   * Reads a file without changing it.
+   * Reads a file without modifying it.
    *
-   * @throws IOException also if the file was made by a newer version
+   * @throws IOException if the read fails or the file has a newer format
    */
   static Content read(Disk disk, Path path) throws IOException {
     if (!disk.exists(path)) {
@@ -202,7 +192,7 @@ final class VotesFile implements AutoCloseable {
     return end + bytes <= size;
   }
 
-  /** Appends encoded records and returns after fdatasync. */
+  /** Appends encoded records and fsyncs them. */
   void append(ByteBuffer encoded) throws IOException {
     int bytes = encoded.remaining();
     file.write(encoded.duplicate(), end);

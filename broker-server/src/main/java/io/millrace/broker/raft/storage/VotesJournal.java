@@ -22,23 +22,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Terms, votes, health and sync marks of all replicas of a broker, in two identical files.
+ * Persists the {@link HardState} of all replicas of a broker in an append-only journal with two
+ * identical copies, {@code votes.a} and {@code votes.b}.
  *
- * <p>Owns: {@code votes.a} and {@code votes.b} and the thread that writes them.
+ * <p>Threading: thread-safe. One writer thread commits queued updates together, so simultaneous
+ * elections share fsyncs.
  *
- * <p>Threads: all methods from any thread. Changes that arrive while a write runs go into the next
- * one together (group commit), so many elections at once cost few fsyncs.
+ * <p>Durability: each update returns after both copies are fsynced. They are written one after the
+ * other, so a crash can tear only one.
  *
- * <p>Durability: {@link #saveVote} and {@link #saveHealth} return when the record is fsynced in
- * both files; a's fsync ends before b's begins, so a crash can tear only one of them. {@link
- * #saveMarks} does the same for many groups at once.
- *
- * <p>Errors: a change whose write fails is refused, and so is what was decided on top of it; but a
- * health that became worse stays so, and is stored as soon as that is possible. What the files hold
- * is not known any more then (a failed fsync is not tried again), so nothing is added to them: two
- * new ones take their place, as soon as the disk lets them. Until then every change is refused.
- * Both files damaged means that votes may be forgotten: opening fails, and the broker's replicas
- * must be replaced.
+ * <p>If a write fails, it and all queued updates throw and are rolled back. <b>Faults are never
+ * rolled back:</b> an unhealthy state or failed log fsync of a known group stays visible in {@link
+ * #state} and is persisted as soon as possible. The file contents are unknown after a failed write,
+ * so updates fail until both copies have been rewritten.
  */
 public final class VotesJournal implements AutoCloseable {
 
@@ -49,7 +45,7 @@ public final class VotesJournal implements AutoCloseable {
   public static final short FORMAT_VERSION = VotesFile.VERSION;
   private static final String NEW_SUFFIX = ".new";
 
-  /** Pause between attempts to replace files that cannot be trusted. */
+  /** Delay between attempts to rewrite the files after a failed write. */
   private static final long REPAIR_MILLIS = 1000;
 
   private record Change(GroupRecord.Builder record, CompletableFuture<Void> durable) {}
@@ -58,21 +54,21 @@ public final class VotesJournal implements AutoCloseable {
   private final Path directory;
   private final int fileBytes;
   private final Map<String, GroupState> states =
-      new HashMap<>(); // what callers see; guarded by this
+      new HashMap<>(); // Includes queued updates. Guarded by this.
   private final Map<String, GroupRecord> written =
-      new HashMap<>(); // what the files say; writer only
-  private final List<Change> queue = new ArrayList<>(); // guarded by this
+      new HashMap<>(); // Durable state. Writer thread only.
+  private final List<Change> queue = new ArrayList<>(); // Guarded by this.
 
-  /** Groups of which something bad is known that could not be stored; guarded by this. */
+  /** Groups with a fault that is not yet persisted. Guarded by this. */
   private final Set<String> owed = new HashSet<>();
 
   private final Thread writer;
   private VotesFile a;
   private VotesFile b;
   private long sequence;
-  private boolean inDoubt; // a write failed, so nothing may follow it; writer only
-  private String complaint = ""; // the last one that was logged; writer only
-  private boolean closed; // guarded by this
+  private boolean inDoubt; // Writer thread only.
+  private String complaint = ""; // Writer thread only.
+  private boolean closed; // Guarded by this.
 
   private VotesJournal(Disk disk, Path directory, int fileBytes, String threadName) {
     this.disk = disk;
@@ -82,7 +78,7 @@ public final class VotesJournal implements AutoCloseable {
     this.writer.setDaemon(true);
   }
 
-  /** Makes empty votes files in a new directory. */
+  /** Creates an empty store in a newly formatted directory. */
   public static void create(Disk disk, Path directory) throws IOException {
     create(disk, directory, VotesFile.PREALLOCATED_BYTES);
   }
@@ -94,17 +90,15 @@ public final class VotesJournal implements AutoCloseable {
   }
 
   /**
-   * Opens the votes of a broker; a missing, torn or damaged copy is rebuilt from the other.
+   * Opens the store. A missing, torn or corrupt copy is rebuilt from the other.
    *
-   * @throws VotesLostException if both copies are missing or damaged
+   * @throws HardStateLostException if both copies are missing or corrupt
    */
   public static VotesJournal open(Disk disk, Path directory, int brokerId) throws IOException {
     return open(disk, directory, brokerId, VotesFile.PREALLOCATED_BYTES);
   }
 
-  /**
-   * @param fileBytes of files that are made anew; small ones fill up soon
-   */
+  /** Opens the store with a custom preallocation size, so that tests can force compaction. */
   static VotesJournal open(Disk disk, Path directory, int brokerId, int fileBytes)
       throws IOException {
     VotesJournal journal = new VotesJournal(disk, directory, fileBytes, "votes-" + brokerId);
@@ -113,7 +107,7 @@ public final class VotesJournal implements AutoCloseable {
     return journal;
   }
 
-  /** The format version in a votes file's header; -1 if it has none. */
+  /** Returns a file's format version, or -1 if it has no valid header. */
   public static int formatOf(Disk disk, Path path) throws IOException {
     return FormatField.read(disk, path, VotesFile.MAGIC);
   }
@@ -129,8 +123,8 @@ public final class VotesJournal implements AutoCloseable {
               + pathA
               + " and "
               + pathB
-              + " are missing or damaged: votes may be forgotten, so no replica of this broker may"
-              + " start");
+              + " are missing or corrupt, so this broker's replicas could vote twice and"
+              + " must not start");
     }
     // A copy with an unclean end has lost at least its last record; the clean one is complete,
     // except that a clean b can be one write behind a clean a.
@@ -158,23 +152,24 @@ public final class VotesJournal implements AutoCloseable {
       b = VotesFile.open(disk, pathB, contentB);
     } else {
       LOG.warn(
-          "votes files differ ({} and {} bytes, {} and {}): rebuilding both from the better one",
+          "Hard state copies differ ({} and {} bytes, {} and {}); rebuilding both from"
+              + " the newest intact copy",
           contentA.end(),
           contentB.end(),
-          contentA.clean() ? "whole" : "torn or damaged",
-          contentB.clean() ? "whole" : "torn or damaged");
+          contentA.clean() ? "whole" : "torn or corrupt",
+          contentB.clean() ? "whole" : "torn or corrupt");
       repair(best, best == contentA);
     }
   }
 
-  /** The good copy stays whole until the other one is. */
+  /** Rebuilds the bad copy first, so that one intact copy always exists. */
   private void repair(VotesFile.Content good, boolean isA) throws IOException {
     try {
       rewrite(written, isA);
     } catch (NotRewrittenException e) {
       Path pathA = directory.resolve(FILE_A);
       Path pathB = directory.resolve(FILE_B);
-      LOG.warn("{}; {} is written over instead", e.getMessage(), isA ? pathB : pathA);
+      LOG.warn("{}; overwriting {} in place instead", e.getMessage(), isA ? pathB : pathA);
       VotesFile.copy(disk, isA ? pathA : pathB, isA ? pathB : pathA);
       disk.syncDirectory(directory);
       a = VotesFile.open(disk, pathA, good);
@@ -182,17 +177,16 @@ public final class VotesJournal implements AutoCloseable {
     }
   }
 
-  /** State of one group; {@link GroupState#NEW} if nothing was ever stored. */
+  /** Returns a Raft group's state, or {@link HardState#NEW} if the group is unknown. */
   public synchronized GroupState state(String group) {
     return states.getOrDefault(group, GroupState.NEW);
   }
 
-  /** Whether all that is known to be wrong with replicas is stored. */
+  /** Returns whether all known faults have been persisted. */
   public synchronized boolean isSettled() {
     return owed.isEmpty();
   }
 
-  /** Whether anything was ever stored of the group. */
   public synchronized boolean knows(String group) {
     return states.containsKey(group);
   }
@@ -205,21 +199,21 @@ public final class VotesJournal implements AutoCloseable {
     await(change(group, state -> state.withHealth(health, reason)));
   }
 
-  /** Stores that entries inside a log cannot be read, one of them at an index. */
+  /** Records that the log entry at {@code index} is unreadable. */
   public void saveDamage(String group, long index, String reason) throws IOException {
     await(change(group, state -> state.withDamage(index, reason)));
   }
 
-  /** Stores the sync marks of many logs with one write. */
+  /** Saves the recovery points of several logs together. */
   public void saveMarks(Map<String, SyncMark> marks) throws IOException {
     saveMarks(marks.keySet(), marks::get);
   }
 
   /**
-   * As {@link #saveMarks(Map)}, for logs that are in use.
+   * Saves the recovery points of logs that are in use.
    *
-   * @param markOf asked when nothing else can be stored in between: a mark that was read before
-   *     could undo that it was lowered
+   * @param pointOf evaluated under the store's lock. A value read earlier could overwrite a
+   *     recovery point that a concurrent truncation has lowered.
    */
   public void saveMarks(Collection<String> groups, Function<String, SyncMark> markOf)
       throws IOException {
@@ -233,14 +227,14 @@ public final class VotesJournal implements AutoCloseable {
   }
 
   /**
-   * Stores that an fsync of a log failed: nothing above the mark may be kept of it, also by a later
-   * process that finds more in the page cache.
+   * Records that a log fsync failed, so that entries after {@code point} are truncated even if a
+   * later process finds them in the page cache. The lowest of several failures applies.
    */
   public void saveSyncFailure(String group, SyncMark mark) throws IOException {
     await(change(group, state -> state.withMark(mark).withFailedBehind(mark.index())));
   }
 
-  /** The log was cut back to its mark, and what is left is on disk. */
+  /** Clears the fsync failure after the log has been durably truncated. */
   public void clearSyncFailure(String group) throws IOException {
     if (state(group).failedAbove() != null) {
       await(change(group, state -> state.withFailedBehind(GroupState.NO_FAILURE)));
@@ -248,8 +242,8 @@ public final class VotesJournal implements AutoCloseable {
   }
 
   /**
-   * Stores that an operator gives up what nobody can read any more from an offset on. Not for a
-   * replica that is sound by now: nobody knows what it would be for.
+   * Records that an operator accepts the loss of unrecoverable records from an offset on. Has no
+   * effect on a healthy replica.
    */
   public void savePermittedLoss(String group, long fromOffset) throws IOException {
     CompletableFuture<Void> durable;
@@ -262,7 +256,7 @@ public final class VotesJournal implements AutoCloseable {
     await(durable);
   }
 
-  /** Forgets a group whose replica left this broker for good. */
+  /** Deletes the state of a replica that has been permanently removed from this broker. */
   public void remove(String group) throws IOException {
     CompletableFuture<Void> durable;
     synchronized (this) {
@@ -282,7 +276,7 @@ public final class VotesJournal implements AutoCloseable {
   private CompletableFuture<Void> enqueue(GroupRecord.Builder record) {
     CompletableFuture<Void> durable = new CompletableFuture<>();
     if (closed) {
-      durable.completeExceptionally(new IOException("the votes files are closed"));
+      durable.completeExceptionally(new IOException("the hard state store is closed"));
     } else {
       queue.add(new Change(record, durable));
       notifyAll();
@@ -294,11 +288,10 @@ public final class VotesJournal implements AutoCloseable {
     try {
       durable.join();
     } catch (CompletionException e) {
-      throw new IOException("cannot store votes: " + e.getCause().getMessage(), e.getCause());
+      throw new IOException(
+          "cannot persist Raft hard state: " + e.getCause().getMessage(), e.getCause());
     }
   }
-
-  // ---------------------------------------------------------------------------- the writing thread
 
   private void writeLoop() {
     List<Change> batch = new ArrayList<>();
@@ -316,7 +309,7 @@ public final class VotesJournal implements AutoCloseable {
             closed = true;
           }
         }
-        last = closed; // Nothing can be added to the queue any more.
+        last = closed; // A closed store accepts no more updates.
         for (String group : owed) {
           batch.add(new Change(toRecord(group, state(group)), new CompletableFuture<>()));
         }
@@ -365,20 +358,20 @@ public final class VotesJournal implements AutoCloseable {
     complaint = "";
   }
 
-  /** There was no room for new files; the old ones are as they were. */
+  /** Creating the replacement files failed. The existing files are unchanged. */
   private static final class NotRewrittenException extends IOException {
     private static final long serialVersionUID = 1;
 
     NotRewrittenException(IOException cause) {
-      super("new votes files cannot be made: " + cause.getMessage(), cause);
+      super("cannot create new hard state files: " + cause.getMessage(), cause);
     }
   }
 
-  /** Nothing of this was stored, and nothing that was decided on top of it may be; later may be. */
+  /** Fails and rolls back the batch and all queued updates, which may depend on it. */
   private synchronized void refuse(List<Change> batch, Throwable cause) {
     if (!String.valueOf(cause.getMessage()).equals(complaint)) {
       complaint = String.valueOf(cause.getMessage());
-      LOG.error("votes cannot be stored now: {}", complaint);
+      LOG.error("Failed to persist Raft hard state: {}", complaint);
     }
     List<Change> refused = new ArrayList<>(batch);
     refused.addAll(queue);
@@ -402,9 +395,8 @@ public final class VotesJournal implements AutoCloseable {
   }
 
   /**
-   * Writes both files anew with one record per group. Both are on disk before the first takes the
-   * place of its old one, so a full disk changes nothing; each does so by rename, one after the
-   * other, so at every instant one complete file is in place.
+   * Compacts the journal to one record per group. Both new files are fsynced before either is
+   * renamed, so a full disk changes nothing and a complete copy always exists.
    */
   private void rewrite(Map<String, GroupRecord> all, boolean bFirst) throws IOException {
     List<GroupRecord> records = new ArrayList<>();
@@ -420,8 +412,8 @@ public final class VotesJournal implements AutoCloseable {
       giveUp(freshA, e);
       throw new NotRewrittenException(e);
     }
-    inDoubt = true; // Until they have their names.
-    sequence += records.size(); // Numbers in a file follow each other without a gap.
+    inDoubt = true; // Until both renames are durable.
+    sequence += records.size();
     closeReplaced(a);
     closeReplaced(b);
     a = freshA;
@@ -439,7 +431,7 @@ public final class VotesJournal implements AutoCloseable {
         old.close();
       }
     } catch (IOException e) {
-      LOG.warn("an old votes file cannot be closed: {}", e.getMessage());
+      LOG.warn("Failed to close a replaced hard state file: {}", e.getMessage());
     }
   }
 
@@ -447,7 +439,6 @@ public final class VotesJournal implements AutoCloseable {
     return directory.resolve(name + NEW_SUFFIX);
   }
 
-  /** What there is of new files gives its room back. */
   private void giveUp(VotesFile freshA, IOException cause) {
     try {
       if (freshA != null) {
@@ -500,7 +491,7 @@ public final class VotesJournal implements AutoCloseable {
         record.getLossPermittedFrom() - 1);
   }
 
-  /** Writes what is queued and closes the files. */
+  /** Writes the queued updates and closes the files. */
   @Override
   public void close() throws IOException {
     synchronized (this) {

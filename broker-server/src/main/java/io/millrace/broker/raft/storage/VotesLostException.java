@@ -2,7 +2,9 @@ package io.millrace.broker.raft.storage;
 
 import java.io.IOException;
 
-/** Nothing says any more what the replicas of a broker voted for. */
+/**
+ * Thrown when both copies of the hard state are unreadable. The broker's replicas must be replaced.
+ */
 public final class VotesLostException extends IOException {
 
   private static final long serialVersionUID = 1L;

@@ -10,14 +10,12 @@ import com.alipay.sofa.jraft.storage.RaftMetaStorage;
 import java.io.IOException;
 
 /**
- * Term and vote of one group, kept in the broker's votes files.
+ * Implements JRaft's storage of one group's term and vote on the {@link HardStateStore}. JRaft
+ * calls it under the node lock.
  *
- * <p>Threads: JRaft calls under the node's lock.
- *
- * <p>Durability: a save returns true only after both files are fsynced. JRaft ignores a false
- * answer when it steps down, so a failure is also reported to the node, which then stops. Until it
- * has, nothing more is saved: a vote in the new term would be stored with the old one, and could be
- * given to another peer after the next start.
+ * <p>JRaft ignores a failed save when it steps down, so a failure also stops the node. All later
+ * saves fail as well. Otherwise a vote could be stored with the previous term, and the replica
+ * could vote twice after a restart.
  */
 public final class VotesMetaStorage implements RaftMetaStorage {
 
@@ -46,7 +44,7 @@ public final class VotesMetaStorage implements RaftMetaStorage {
 
   @Override
   public void shutdown() {
-    // Everything was stored when it changed.
+    // Every update is already durable.
   }
 
   @Override
@@ -77,7 +75,7 @@ public final class VotesMetaStorage implements RaftMetaStorage {
     try {
       journal.saveVote(group, newTerm, peer.isEmpty() ? "" : peer.toString());
     } catch (IOException e) {
-      failed = true; // First: the node may come back here.
+      failed = true; // Set first, because onError may call this method again.
       node.onError(
           new RaftException(ErrorType.ERROR_TYPE_META, RaftError.EIO, "%s", e.getMessage()));
       return false;

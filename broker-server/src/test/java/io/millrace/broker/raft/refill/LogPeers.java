@@ -12,7 +12,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.TreeMap;
 
-/** Other brokers that are only logs here, asked without a network; what is not put in is silent. */
+/** In-process peers backed by logs. Brokers that were not added are unreachable. */
 final class LogPeers implements RefillPeers {
 
   private final TreeMap<Integer, ReplicaSource> sources = new TreeMap<>();
@@ -23,7 +23,7 @@ final class LogPeers implements RefillPeers {
     return this;
   }
 
-  /** Bytes of entries that were asked for. */
+  /** Returns the total size of the fetched entries. */
   long fetchedBytes() {
     return fetchedBytes;
   }

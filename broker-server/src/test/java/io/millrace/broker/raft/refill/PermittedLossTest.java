@@ -7,22 +7,22 @@ import io.millrace.broker.raft.message.StoredHealth;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What an operator gives up, and no more than that. */
+/** Tests the limit that an operator sets on data loss. */
 @Timeout(60)
 class PermittedLossTest {
 
   @Test
-  void noMoreIsGivenUpThanWhatWasNamed() throws Exception {
+  void neverDiscardsRecordsBelowPermittedOffset() throws Exception {
     RefillLife life = new RefillLife(RefillLife.Kind.GIVEN_UP, 1);
     long lost = life.lostFrom();
     assertThat(lost).isPositive();
     life.permitLossFrom(lost + 1);
     assertThatThrownBy(life::start)
         .isInstanceOf(AssertionError.class)
-        .hasMessageContaining("only what is in front of offset " + lost + " can be kept")
-        .hasMessageContaining("(loss is permitted from offset " + (lost + 1) + " on)");
+        .hasMessageContaining("only records before offset " + lost + " can be kept")
+        .hasMessageContaining("(loss is permitted from offset " + (lost + 1) + ")");
     life.died();
-    assertThat(life.health()).as("nothing was touched").isEqualTo(StoredHealth.STORED_DAMAGED);
+    assertThat(life.health()).as("health is unchanged").isEqualTo(StoredHealth.STORED_DAMAGED);
 
     life.permitLossFrom(lost);
     life.start();

@@ -16,9 +16,9 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.slf4j.LoggerFactory;
 
 /**
- * One fsync of a log fails during a refill, each in turn, and the note of it beside the log cannot
- * be written either. Later fsyncs say that all is well, and what the failed one covered can be read
- * until the power goes. By then it must be on disk, because the replica votes.
+ * Fails each log fsync of a repair in turn, optionally along with the log's failure marker. Later
+ * fsyncs succeed and the affected data stays readable until power is lost. The repaired replica
+ * votes, so its log must survive that power loss.
  */
 @Timeout(120)
 class RefillFailedFsyncTest {
@@ -28,7 +28,7 @@ class RefillFailedFsyncTest {
   private final Logger logger = (Logger) LoggerFactory.getLogger("io.millrace.broker");
   private final Level before = logger.getLevel();
 
-  /** Each failure would be logged with its cause. */
+  /** Suppresses the stack traces of the injected failures. */
   @BeforeEach
   void quiet() {
     logger.setLevel(Level.OFF);
@@ -41,13 +41,13 @@ class RefillFailedFsyncTest {
 
   @ParameterizedTest
   @EnumSource(RefillLife.Kind.class)
-  void everyFsyncThatFailsWithoutANote(RefillLife.Kind kind) throws Exception {
+  void survivesFsyncFailureWithoutMarker(RefillLife.Kind kind) throws Exception {
     everyFsync(kind, true);
   }
 
   @ParameterizedTest
   @EnumSource(RefillLife.Kind.class)
-  void everyFsyncThatFailsWithANote(RefillLife.Kind kind) throws Exception {
+  void survivesFsyncFailureWithMarker(RefillLife.Kind kind) throws Exception {
     everyFsync(kind, false);
   }
 
@@ -55,17 +55,17 @@ class RefillFailedFsyncTest {
     int failures = 0;
     boolean failed = true;
     for (int nth = 1; failed; nth++) {
-      assertThat(nth).as("fsyncs of one refill").isLessThan(MOST_FSYNCS);
+      assertThat(nth).as("fsyncs per repair").isLessThan(MOST_FSYNCS);
       failed = false;
       for (long seed = 1; seed <= 3; seed++) {
         failed |= once(kind, seed, nth, noteFails);
       }
       failures += failed ? 1 : 0;
     }
-    assertThat(failures).as("fsyncs that failed").isPositive();
+    assertThat(failures).as("failed fsyncs").isPositive();
   }
 
-  /** Whether there was such an fsync. */
+  /** Runs one repair and returns whether it reached the nth fsync. */
   private static boolean once(RefillLife.Kind kind, long seed, int nth, boolean noteFails)
       throws Exception {
     RefillLife life = new RefillLife(kind, seed);
@@ -98,7 +98,7 @@ class RefillFailedFsyncTest {
     }
   }
 
-  /** A segment, or one that is written anew to take the place of a damaged one. */
+  /** Matches segments and their temporary replacements. */
   private static boolean isLog(Path path) {
     return path.toString().endsWith(".log") || path.toString().endsWith(".log.unverified");
   }

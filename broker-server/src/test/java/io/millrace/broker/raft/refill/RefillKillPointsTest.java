@@ -8,12 +8,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * A refill that dies between every two of its file operations: checking, setting aside, repairing,
- * copying, taking the checkpoint, finishing. The next process completes it unaided, the log is the
- * leader's, and nothing that stood in the old one is destroyed.
+ * Crashes a repair between every two file operations. The next process must finish it unaided,
+ * match the leader's log and preserve the old data.
  *
- * <p>{@code -Dmillrace.killPointSeeds=1000} tries so many random refills, shared among the kinds,
- * at every point of each.
+ * <p>{@code -Dmillrace.killPointSeeds=1000} sets the total number of random repairs.
  */
 @Timeout(7200)
 class RefillKillPointsTest {
@@ -23,13 +21,13 @@ class RefillKillPointsTest {
 
   @ParameterizedTest
   @EnumSource(RefillLife.Kind.class)
-  void everyPoint(RefillLife.Kind kind) {
+  void survivesEveryKillPoint(RefillLife.Kind kind) {
     long points = 0;
     for (long seed = 1; seed <= Math.max(1, SEEDS); seed++) {
       RefillLife origin = new RefillLife(kind, seed);
       points += KillPoints.everywhere(kind.toString(), seed, each -> origin.again());
     }
-    System.out.println(points + " kill points of " + SEEDS + " refills of kind " + kind);
+    System.out.println(points + " kill points of " + SEEDS + " repairs of kind " + kind);
     assertThat(points).as("points").isGreaterThan(20);
   }
 }

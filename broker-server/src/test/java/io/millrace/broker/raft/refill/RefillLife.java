@@ -35,28 +35,30 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
 
-/** A replica that has to be completed from a sound leader, over as many processes as it takes. */
+/** Repairs a faulty replica across any number of crashes and verifies the result. */
 final class RefillLife implements KillPoints.Life {
 
-  /** What is wrong with it. */
+  /** The injected fault. */
   enum Kind {
-    /** A flipped bit in a closed segment; all else is as the leader's. */
+    /** One flipped bit in a closed segment. */
     DAMAGED,
-    /** Two flipped bits, in different segments, and one in the last one. */
+    /** Flipped bits in two closed segments and in the active segment. */
     DAMAGED_IN_MANY_PLACES,
-    /** No segment is left. */
+    /** All segments are missing. */
     LOST,
-    /** The tail may be shorter than what was acknowledged. */
+    /** Acknowledged entries may be missing from the tail. */
     TAIL,
-    /** Its tail was never committed, and that of the leader was. */
+    /** An uncommitted tail conflicts with the leader's log. */
     OTHER_TAIL,
-    /** Entries that are committed in another term at the leader. */
+    /** Applied entries conflict with the leader's log. */
     DIVERGED,
-    /** The leader's log begins behind its end. */
+    /** The log ends before the leader's starts. */
     FAR_BEHIND,
-    /** Nobody has the entries any more, there is no leader, and an operator gives them up. */
+    /** No replica has the corrupt entries, and an operator accepts their loss. */
     GIVEN_UP,
-    /** Nothing: its group has given it up, and another one takes its place and its vote. */
+    /**
+     * The replica was removed from its group. Its successor inherits the directory and the vote.
+     */
     REPLACED
   }
 
@@ -121,10 +123,7 @@ final class RefillLife implements KillPoints.Life {
     lost = origin.lost;
   }
 
-  /**
-   * The same once more, from its begin. To be called before this one begins; what others have is
-   * only read, so all copies share it.
-   */
+  /** Copies a scenario that has not started yet. Copies share the read-only peers. */
   RefillLife again() {
     return new RefillLife(this);
   }
@@ -152,7 +151,7 @@ final class RefillLife implements KillPoints.Life {
                         })));
   }
 
-  /** One that had the same damage and was salvaged, and one that has never had the entries. */
+  /** One peer was salvaged after the same corruption; the other never received the entries. */
   private LogPeers twins() {
     try (DamagedLog damaged = lookAtDamage()) {
       lost = damaged.gaps().get(0);
@@ -265,9 +264,9 @@ final class RefillLife implements KillPoints.Life {
     switch (kind) {
       case DAMAGED, GIVEN_UP -> {
         disk.flip(segments.get(1), 700, 3);
-        votes.saveDamage(GROUP, indexOf(segments.get(1)), "damaged log");
+        votes.saveDamage(GROUP, indexOf(segments.get(1)), "corrupt log");
         if (kind == Kind.GIVEN_UP) {
-          votes.savePermittedLoss(GROUP, 0); // Once: no later process is told again.
+          votes.savePermittedLoss(GROUP, 0); // Must survive restarts.
         }
       }
       case DAMAGED_IN_MANY_PLACES -> {
@@ -276,7 +275,7 @@ final class RefillLife implements KillPoints.Life {
         disk.flip(segments.get(2), 900, 1);
         Path last = segments.get(segments.size() - 1);
         disk.flip(last, disk.content(last).length - 1, 1);
-        votes.saveDamage(GROUP, indexOf(segments.get(1)), "damaged log");
+        votes.saveDamage(GROUP, indexOf(segments.get(1)), "corrupt log");
       }
       case LOST -> {
         segments.forEach(disk::lose);
@@ -294,19 +293,19 @@ final class RefillLife implements KillPoints.Life {
     return Long.parseLong(name.substring(21, 41));
   }
 
-  /** From now on a log that fails does not mean that the process died. */
+  /** Allows the log to fail without a simulated crash. */
   void letFsyncsFail() {
     fsyncsMayFail = true;
   }
 
-  /** Another decision of the operator, between two processes. */
+  /** Changes the permitted loss while the replica is stopped. */
   void permitLossFrom(long offset) throws IOException {
     try (VotesJournal open = SmallVotes.open(disk, RAFT)) {
       open.savePermittedLoss(GROUP, offset);
     }
   }
 
-  /** Offset of the first record that nobody has any more. */
+  /** Returns the first unrecoverable offset. */
   long lostFrom() {
     return lost.firstOffset();
   }
@@ -316,8 +315,6 @@ final class RefillLife implements KillPoints.Life {
       return open.state(GROUP).health();
     }
   }
-
-  // ------------------------------------------------------------------------------------- the life
 
   @Override
   public SimulatedDisk disk() {
@@ -332,7 +329,7 @@ final class RefillLife implements KillPoints.Life {
   @Override
   public void start() throws Exception {
     votes = SmallVotes.open(disk, RAFT);
-    refill(); // Of one that was killed on the way to be replaced, too: it is told again then.
+    refill(); // Also completes a replacement that a crash interrupted.
     if (kind == Kind.REPLACED && !replaced) {
       new Refills(1, disk, votes, null, null, 1, false, 0).joinAnew(SPEC, new MarkKeeper());
       replaced = true;
@@ -366,10 +363,10 @@ final class RefillLife implements KillPoints.Life {
         return;
       }
     }
-    throw new AssertionError("not refilled: " + job.progress());
+    throw new AssertionError("not repaired: " + job.progress());
   }
 
-  /** As the one of a replica. */
+  /** Mirrors {@code ReplicaLogListener}. */
   private final class MarkKeeper implements LogListener {
     @Override
     public void failed(String reason, Throwable cause) {
@@ -391,7 +388,9 @@ final class RefillLife implements KillPoints.Life {
       try {
         votes.close();
       } catch (IOException e) {
-        assertThat(disk.isDead()).as("votes failed alive: %s", e).isTrue();
+        assertThat(disk.isDead())
+            .as("closing the hard state failed without a crash: %s", e)
+            .isTrue();
       }
       votes = null;
     }
@@ -403,7 +402,7 @@ final class RefillLife implements KillPoints.Life {
     assertThat(state.health()).isEqualTo(StoredHealth.STORED_OK);
     assertThat(state.term()).isIn(8L, (long) LEADER_TERM);
     assertThat(state.votedFor())
-        .as("a vote of the term is not forgotten")
+        .as("the vote of the current term survives")
         .isEqualTo(state.term() == 8 ? "b3:0:0" : "");
     List<Checkpoint> checkpoints = CheckpointStore.open(disk, DIRECTORY).checkpoints();
     if (!fsyncsMayFail) {
@@ -418,7 +417,7 @@ final class RefillLife implements KillPoints.Life {
       assertThat(last).isEqualTo(expectedLast());
       assertThat(log.termAt(newest.getIndex())).isEqualTo(newest.getTerm());
       if (checkpoints.isEmpty()) {
-        assertThat(log.firstIndex()).as("replayed from its begin").isEqualTo(1);
+        assertThat(log.firstIndex()).as("a log without a checkpoint is complete").isEqualTo(1);
       }
       for (long index = leader.firstIndex(); index <= last; index++) {
         assertThat(log.read(index)).as("entry %d", index).isEqualTo(leader.read(index));
@@ -439,8 +438,8 @@ final class RefillLife implements KillPoints.Life {
   }
 
   /**
-   * Whatever stood in a segment is there, or stands aside, or is a tail that was cut by Raft, or
-   * above the mark of an fsync that failed, or is in front of all that the leader still has.
+   * Checks that the old segments still exist in place or in quarantine. Uncommitted, unsynced and
+   * expired entries are exempt.
    */
   private void checkNothingIsDestroyed() {
     boolean tailMayGo = fsyncsMayFail && kind == Kind.TAIL;
@@ -450,7 +449,7 @@ final class RefillLife implements KillPoints.Life {
     before.forEach(
         (path, content) ->
             assertThat(disk.allContent().entrySet())
-                .as("what stood in %s", path)
+                .as("original contents of %s", path)
                 .anyMatch(
                     now ->
                         now.getKey().getFileName().toString().startsWith(nameOf(path))

@@ -61,7 +61,7 @@ class RefillPlanTest {
   }
 
   @Example
-  void aLeaderIsTheSourceWhateverTheOthersHave() {
+  void prefersLeaderAsSource() {
     RefillPlan.Choice choice =
         RefillPlan.choose(own(false, 9, 2), OTHERS, List.of(peer(3, true, true, 4, 5, 4)));
     assertThat(choice.source().broker()).isEqualTo(3);
@@ -69,7 +69,7 @@ class RefillPlanTest {
   }
 
   @Example
-  void ofTwoThatThinkTheyLeadTheNewerOneCounts() {
+  void prefersLeaderWithHighestTerm() {
     RefillPlan.Choice choice =
         RefillPlan.choose(
             own(true, 9, 2),
@@ -78,9 +78,9 @@ class RefillPlanTest {
     assertThat(choice.source().broker()).isEqualTo(3);
   }
 
-  /** Resumed after a pause it still thinks that it leads; its successor's entries were here. */
+  /** A paused leader may be unaware of a successor whose entries this replica acknowledged. */
   @Example
-  void aLeaderThatWasReplacedIsNoSource() {
+  void rejectsDeposedLeader() {
     RefillPlan.Own own =
         new RefillPlan.Own(1, false, 7, false, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
     RefillPlan.Choice choice =
@@ -90,9 +90,9 @@ class RefillPlanTest {
     assertThat(choice.reason()).contains("leads in term 6").contains("has seen term 7");
   }
 
-  /** Its machine slept, and its clock with it: it leads until it hears from somebody. */
+  /** A suspended machine stops the leader's clock, so its lease appears valid. */
   @Example
-  void aLeaderIsNoSourceWhileAnotherKnowsANewerTerm() {
+  void rejectsLeaderIfVoterHasSeenLaterTerm() {
     for (boolean longStopped : new boolean[] {false, true}) {
       RefillPlan.Own own =
           new RefillPlan.Own(
@@ -106,9 +106,9 @@ class RefillPlanTest {
     }
   }
 
-  /** This replica voted for itself in a term that nobody else heard of. */
+  /** This replica campaigned in a term that no other replica saw. */
   @Example
-  void aMajorityThatFollowedSinceTheStopMakesUpForAnOlderTerm() {
+  void acceptsOlderTermLeaderAfterLeaseExpiry() {
     RefillPlan.Own own =
         new RefillPlan.Own(1, false, 7, true, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
     RefillPlan.Choice choice =
@@ -117,7 +117,7 @@ class RefillPlanTest {
   }
 
   @Example
-  void whileOthersCanElectItWaitsForThem() {
+  void waitsWhileOthersCanElectLeader() {
     RefillPlan.Choice choice =
         RefillPlan.choose(
             own(true, 9, 2),
@@ -129,28 +129,28 @@ class RefillPlanTest {
   }
 
   @Example
-  void withoutALeaderNobodyMayBeSilent() {
+  void withoutLeaderWaitsForAllReplicas() {
     RefillPlan.Choice choice =
         RefillPlan.choose(own(true, 9, 2), OTHERS, List.of(peer(2, true, true, 0, 9, 2)));
     assertThat(choice.source()).isNull();
     assertThat(choice.complete()).isFalse();
-    assertThat(choice.reason()).contains("no answer from broker 3");
+    assertThat(choice.reason()).contains("no response from broker 3");
   }
 
   @Example
-  void withoutALeaderTheNewestLogCounts() {
+  void withoutLeaderChoosesMostUpToDateLog() {
     List<PeerLog> answers = List.of(peer(2, false, true, 0, 20, 3), peer(3, true, true, 0, 9, 4));
     assertThat(RefillPlan.choose(own(true, 30, 3), OTHERS, answers).source().broker())
         .as("a later term wins over a longer log")
         .isEqualTo(3);
     assertThat(RefillPlan.choose(own(true, 9, 4), OTHERS, answers).complete())
-        .as("as new as the newest")
+        .as("the local log is equally up to date")
         .isTrue();
     assertThat(RefillPlan.choose(own(true, 8, 4), OTHERS, answers).source().broker()).isEqualTo(3);
   }
 
   @Example
-  void withoutALeaderNoLogMayHaveLostMoreThanItsTail() {
+  void withoutLeaderRequiresIntactLogs() {
     PeerLog whole = peer(3, true, true, 0, 9, 2);
     RefillPlan.Choice other =
         RefillPlan.choose(own(true, 9, 2), OTHERS, List.of(peer(2, false, false, 0, 3, 2), whole));
@@ -169,14 +169,14 @@ class RefillPlanTest {
   }
 
   @Example
-  void aloneItsOwnLogIsTheNewest() {
+  void singleReplicaIsCompleteOnlyIfIntact() {
     assertThat(RefillPlan.choose(own(true, 9, 2), List.of(), List.of()).complete()).isTrue();
     assertThat(RefillPlan.choose(own(false, 9, 2), List.of(), List.of()).complete()).isFalse();
   }
 
-  /** Two logs that are equal up to an entry and differ in every term behind it. */
+  /** Generates two logs with a common prefix and different terms after it. */
   @Property
-  void whatIsKeptIsWhatBothHave(
+  void keepsCommonPrefix(
       @ForAll("terms") List<Integer> common,
       @ForAll @IntRange(min = 0, max = 6) int ownMore,
       @ForAll @IntRange(min = 0, max = 6) int sourceMore,

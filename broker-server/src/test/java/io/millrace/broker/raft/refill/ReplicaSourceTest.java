@@ -29,12 +29,11 @@ class ReplicaSourceTest {
   private final SimulatedDisk disk = new SimulatedDisk(1);
 
   /**
-   * Two followers have written the leader's first entry, so it is committed and applied, and the
-   * leader's own disk is late. Its table of terms still says that the newest entries are of the
-   * term before, and another log would agree with it where it does not.
+   * Followers can commit the leader's first entry before the leader writes it. Until then its term
+   * table is stale and could falsely match another log.
    */
   @Test
-  void aLeaderThatHasNotWrittenAnEntryOfItsTermIsNoSourceYet() throws IOException {
+  void reportsLeadershipOnlyAfterWritingEntryOfOwnTerm() throws IOException {
     try (PartitionLog log =
         PartitionLog.open(
             disk,
@@ -59,9 +58,9 @@ class ReplicaSourceTest {
     }
   }
 
-  /** Read from its file once, and whole even if a newer one takes its place meanwhile. */
+  /** The transfer stays consistent even if a newer checkpoint is written meanwhile. */
   @Test
-  void aCheckpointIsReadOnceForAllItsParts() throws IOException {
+  void readsCheckpointOncePerTransfer() throws IOException {
     try (PartitionLog log =
         PartitionLog.open(
             disk,
@@ -110,7 +109,7 @@ class ReplicaSourceTest {
       }
       assertThat(readsOfTheFirst).isPositive();
       assertThat(Checkpoint.parseFrom(parts.toByteArray())).isEqualTo(first);
-      // It is not kept for ever.
+      // The cache entry is dropped after the last part.
       ReplicaCheckpointRequest next =
           ReplicaCheckpointRequest.newBuilder().setGroup("g").setMaxBytes(10_000).build();
       assertThat(source.checkpoint(next).index()).isEqualTo(3);
