@@ -431,7 +431,7 @@ class BitFlipIT extends DiskFaultCluster {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (expected <= last) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
           assertThat(record.offset()).isEqualTo(expected);
           assertThat(new String(record.value(), StandardCharsets.UTF_8))
               .isEqualTo(acknowledged.get(expected++));

@@ -97,19 +97,19 @@ abstract class ConsumerGroupFixture {
     return ProducerRecord.of(topic, key.getBytes(UTF_8), value.getBytes(UTF_8));
   }
 
-  void see(ConsumerRecord record) {
+  void see(ConsumerRecord<byte[], byte[]> record) {
     seen.add(value(record));
   }
 
-  static String value(ConsumerRecord record) {
+  static String value(ConsumerRecord<byte[], byte[]> record) {
     return new String(record.value(), UTF_8);
   }
 
-  List<ConsumerRecord> readAll(String name) {
+  List<ConsumerRecord<byte[], byte[]>> readAll(String name) {
     try (Reader reader = client.reader(new ReaderConfig())) {
       reader.assignAll(name);
       Map<TopicPartition, Long> ends = reader.endOffsets();
-      List<ConsumerRecord> all = new ArrayList<>();
+      List<ConsumerRecord<byte[], byte[]>> all = new ArrayList<>();
       await()
           .atMost(LONG)
           .until(

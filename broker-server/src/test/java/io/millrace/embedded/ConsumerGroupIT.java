@@ -220,7 +220,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> seen.size() == 299);
     await().atMost(LONG).until(() -> consumer.stats().deadLetters() == 1);
     assertThat(seen).doesNotHaveDuplicates();
-    List<ConsumerRecord> dead = readAll(ConsumerConfig.deadLetterTopic(topic, group));
+    List<ConsumerRecord<byte[], byte[]>> dead =
+        readAll(ConsumerConfig.deadLetterTopic(topic, group));
     assertThat(dead).hasSize(1);
     FailureHeaders headers = FailureHeaders.of(dead.get(0));
     assertThat(value(dead.get(0))).isEqualTo("v7");

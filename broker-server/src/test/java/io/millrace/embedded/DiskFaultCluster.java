@@ -214,7 +214,7 @@ abstract class DiskFaultCluster {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next <= acknowledged.lastKey()) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
           assertThat(record.offset()).isEqualTo(next++);
           String expected = acknowledged.get(record.offset());
           if (expected != null) {

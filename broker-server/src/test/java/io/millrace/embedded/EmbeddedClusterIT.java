@@ -69,7 +69,7 @@ class EmbeddedClusterIT {
     try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
       reader.assignAll("orders");
       while (values.get(0).size() + values.get(1).size() < records) {
-        for (ConsumerRecord record : reader.poll(5000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(5000)) {
           List<String> partition = values.get(record.partition());
           assertThat(record.offset()).isEqualTo(partition.size());
           partition.add(new String(record.value(), StandardCharsets.UTF_8));

@@ -383,7 +383,7 @@ class FullDiskIT {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (seen == 0 || reader.endOffsets().values().stream().anyMatch(end -> end > 0)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        List<ConsumerRecord> records = reader.poll(500);
+        List<ConsumerRecord<byte[], byte[]>> records = reader.poll(500);
         seen += records.size();
         long end = reader.endOffsets().values().stream().mapToLong(Long::longValue).sum();
         if (!records.isEmpty() && records.get(records.size() - 1).offset() + 1 >= end) {

@@ -98,7 +98,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     }
   }
 
-  private void handle(ConsumerRecord record) {
+  private void handle(ConsumerRecord<byte[], byte[]> record) {
     String key = new String(record.key(), UTF_8);
     int number = Integer.parseInt(new String(record.value(), UTF_8).substring(1));
     Integer before = last.put(key, number);

@@ -132,7 +132,7 @@ class MinorityIT {
       reader.assignAll(TOPIC);
       long end = reader.endOffsets().values().iterator().next();
       for (long next = 0; next < end; ) {
-        for (ConsumerRecord record : reader.poll(1000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(1000)) {
           assertThat(record.offset()).isEqualTo(next++);
           seen.merge(new String(record.value(), StandardCharsets.UTF_8), 1, Integer::sum);
         }

@@ -148,7 +148,7 @@ class PowerLossIT {
       long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
       while (!complete(next, reader)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
           String value = new String(record.value(), StandardCharsets.UTF_8);
           assertThat(record.offset()).as("dense offsets").isEqualTo(next[record.partition()]++);
           assertThat(seen.merge(value, 1, Integer::sum)).as("copies of " + value).isEqualTo(1);

@@ -382,7 +382,7 @@ class RetentionIT {
   }
 
   private static int poll(Reader reader) {
-    List<ConsumerRecord> records = reader.poll(5000);
+    List<ConsumerRecord<byte[], byte[]>> records = reader.poll(5000);
     return records.size();
   }
 

@@ -127,7 +127,7 @@ final class SteadyLoad implements AutoCloseable {
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(END_MILLIS);
       while (log.size() < end) {
         assertThat(System.nanoTime()).as("reading to the end in time").isLessThan(deadline);
-        for (ConsumerRecord record : reader.poll(1000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(1000)) {
           assertThat(record.offset()).as("offsets are dense").isEqualTo(log.size());
           String text = new String(record.value(), StandardCharsets.UTF_8);
           log.add(Integer.parseInt(text.substring(1)));

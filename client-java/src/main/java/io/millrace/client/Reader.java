@@ -53,7 +53,7 @@ public interface Reader extends AutoCloseable {
    * list. Also returns empty after {@link #wakeup}, and when the thread is interrupted, which stays
    * set.
    */
-  List<ConsumerRecord> poll(long timeoutMillis);
+  List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis);
 
   /** Ends a poll that waits, or else the next one. */
   void wakeup();

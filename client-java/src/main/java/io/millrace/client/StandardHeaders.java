@@ -44,7 +44,7 @@ public record StandardHeaders(
   }
 
   /** Of a message that follows from this one. */
-  public static StandardHeaders causedBy(ConsumerRecord cause, String type) {
+  public static StandardHeaders causedBy(ConsumerRecord<?, ?> cause, String type) {
     StandardHeaders of = of(cause.headers());
     String id = MessageIds.next().toString();
     String correlation = of.correlationId != null ? of.correlationId : of.messageId;

@@ -22,7 +22,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   void nothingOfADeletedTopicIsHeldAndCloseDoesNotWaitForIt() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one", "t").withAckMode(AckMode.MANUAL));
-    List<ConsumerRecord> records = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await().until(() -> records.addAll(consumer.poll(10)) && records.size() == 3);
     await().until(() -> consumer.assignment().size() == 7);
     cluster.deleteTopic("one");
@@ -42,7 +42,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   void aTopicThatIsMadeAgainIsAnotherOne() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
-    List<ConsumerRecord> old = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> old = new ArrayList<>();
     await().until(() -> old.addAll(consumer.poll(10)) && old.size() == 3);
     cluster.deleteTopic("one");
     cluster.createTopic("one", 1);
@@ -51,7 +51,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
       producer.send(Records.to("one", 0, "v3"));
       producer.send(Records.to("one", 0, "v4"));
     }
-    List<ConsumerRecord> fresh = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> fresh = new ArrayList<>();
     await().until(() -> fresh.addAll(consumer.poll(10)) && fresh.size() == 2);
     assertThat(fresh).extracting(ConsumerFixture::value).containsExactly("v3", "v4");
     assertThat(consumer.ack(old.get(0))).isFalse();

@@ -59,7 +59,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
 
     Reader reader = client.reader(new ReaderConfig());
     reader.assignAll("one.g.dlq");
-    ConsumerRecord dead = Records.read(reader, 1).get(0);
+    ConsumerRecord<byte[], byte[]> dead = Records.read(reader, 1).get(0);
     FailureHeaders headers = FailureHeaders.of(dead);
     assertThat(dead.key()).isEqualTo(bytes("a"));
     assertThat(value(dead)).isEqualTo("a1");

@@ -75,11 +75,11 @@ public abstract class ConsumerFixture {
         .withTimes(new MemberTimes().withSessionTimeoutMillis(1_500).withCommitIntervalMillis(10));
   }
 
-  public void see(ConsumerRecord record) {
+  public void see(ConsumerRecord<byte[], byte[]> record) {
     seen.add(value(record));
   }
 
-  static String value(ConsumerRecord record) {
+  static String value(ConsumerRecord<byte[], byte[]> record) {
     return new String(record.value(), UTF_8);
   }
 
@@ -91,8 +91,8 @@ public abstract class ConsumerFixture {
     return cluster.committed("g", topic, partition);
   }
 
-  public static List<ConsumerRecord> poll(Consumer consumer) {
-    List<ConsumerRecord> records = new ArrayList<>();
+  public static List<ConsumerRecord<byte[], byte[]>> poll(Consumer consumer) {
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await().until(() -> records.addAll(consumer.poll(100)));
     return records;
   }

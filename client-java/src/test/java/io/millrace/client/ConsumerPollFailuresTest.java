@@ -49,8 +49,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   /** In mode MANUAL, where a poll leaves what came before alone. */
-  private static List<ConsumerRecord> poll(Consumer consumer, int count) {
-    List<ConsumerRecord> records = new ArrayList<>();
+  private static List<ConsumerRecord<byte[], byte[]>> poll(Consumer consumer, int count) {
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await()
         .until(
             () -> {
@@ -61,13 +61,14 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     return records;
   }
 
-  private static List<String> values(List<ConsumerRecord> records) {
+  private static List<String> values(List<ConsumerRecord<byte[], byte[]>> records) {
     return records.stream().map(ConsumerFixture::value).toList();
   }
 
   /** As an application does: what is not its own any more it leaves alone. */
-  private void handle(Consumer consumer, Predicate<ConsumerRecord> fails, Exception failure) {
-    for (ConsumerRecord record : consumer.poll(20)) {
+  private void handle(
+      Consumer consumer, Predicate<ConsumerRecord<byte[], byte[]>> fails, Exception failure) {
+    for (ConsumerRecord<byte[], byte[]> record : consumer.poll(20)) {
       if (!consumer.isCurrent(record)) {
         continue;
       }
@@ -86,7 +87,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void aFailedRecordComesAgainAfterItsBackOffAndWhatIsBehindItOfItsKeyAfterIt() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 300));
-    List<ConsumerRecord> first = poll(consumer, 5);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(values(first)).containsExactly("a1", "b1", "a2", "b2", "a3");
     long failedAt = System.nanoTime();
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
@@ -101,7 +102,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(1L, 3L);
 
     for (String expected : List.of("a1", "a2", "a3")) {
-      List<ConsumerRecord> again = poll(consumer, 1);
+      List<ConsumerRecord<byte[], byte[]>> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
       // One at a time: the next of the key comes when this one is done.
       assertThat(consumer.poll(0)).isEmpty();
@@ -121,7 +122,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
     // The key is an ordinary one again.
     produceKeyed("one", "a4", "a5");
-    List<ConsumerRecord> later = poll(consumer, 2);
+    List<ConsumerRecord<byte[], byte[]>> later = poll(consumer, 2);
     assertThat(values(later)).containsExactly("a4", "a5");
     assertThat(later).allMatch(consumer::ack);
   }
@@ -162,7 +163,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     }
     produceKeyed("one", sent.toArray(String[]::new));
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 2, 1_500));
-    List<ConsumerRecord> first = poll(consumer, 5);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
     // No credit is free: two wait for their retry, three are out.
@@ -170,7 +171,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     first.subList(2, 5).forEach(consumer::ack);
     assertThat(values(poll(consumer, 3))).containsExactly("f1", "g1", "h1");
     assertThat(consumer.stats().unacknowledged()).isEqualTo(5);
-    List<ConsumerRecord> again = poll(consumer, 2);
+    List<ConsumerRecord<byte[], byte[]>> again = poll(consumer, 2);
     assertThat(values(again)).containsExactlyInAnyOrder("a1", "b1");
     again.forEach(consumer::ack);
     assertThat(values(poll(consumer, 2))).containsExactly("i1", "j1");
@@ -181,17 +182,17 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void anOlderRecordThatFailsAfterAYoungerOneOfItsKeyStandsAlone() {
     produceKeyed("one", "a1", "a2", "a3");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 50));
-    List<ConsumerRecord> first = poll(consumer, 3);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 3);
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
-    List<ConsumerRecord> second = poll(consumer, 1);
+    List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
     assertThat(values(second)).containsExactly("a2");
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.isCurrent(second.get(0))).isTrue();
-    List<ConsumerRecord> third = poll(consumer, 1);
+    List<ConsumerRecord<byte[], byte[]>> third = poll(consumer, 1);
     assertThat(values(third)).containsExactly("a1");
     assertThat(consumer.ack(third.get(0))).isTrue();
     assertThat(consumer.ack(second.get(0))).isTrue();
-    List<ConsumerRecord> fourth = poll(consumer, 1);
+    List<ConsumerRecord<byte[], byte[]>> fourth = poll(consumer, 1);
     assertThat(values(fourth)).containsExactly("a3");
     assertThat(consumer.ack(fourth.get(0))).isTrue();
     assertThat(consumer.commit(2_000)).isTrue();
@@ -207,7 +208,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
                 .withAckMode(AckMode.MANUAL)
                 .withOrdering(Ordering.NONE)
                 .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 50)));
-    List<ConsumerRecord> first = poll(consumer, 2);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.ack(first.get(1))).isTrue();
     assertThat(values(poll(consumer, 1))).containsExactly("a1");
@@ -252,9 +253,9 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     for (Action last : List.of(Action.DEAD_LETTER, Action.DROP)) {
       produceKeyed("one", "a1", "a2");
       Consumer consumer = manual(FailurePolicy.then(last));
-      List<ConsumerRecord> first = poll(consumer, 2);
+      List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
       assertThat(consumer.fail(first.get(0), POISON)).isTrue();
-      List<ConsumerRecord> second = poll(consumer, 1);
+      List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
       assertThat(values(second)).containsExactly("a2");
       assertThat(consumer.ack(second.get(0))).isTrue();
       assertThat(consumer.commit(2_000)).isTrue();
@@ -272,11 +273,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void aPausedKeyWaitsWithoutCreditUntilItIsResumed() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "b3", "a3", "b4", "b5", "b6");
     Consumer consumer = manual(FailurePolicy.then(Action.PAUSE_KEY));
-    List<ConsumerRecord> first = poll(consumer, 5);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
     // All five of the prefetch serve the other key.
-    List<ConsumerRecord> others = poll(consumer, 3);
+    List<ConsumerRecord<byte[], byte[]>> others = poll(consumer, 3);
     assertThat(values(others)).containsExactly("b4", "b5", "b6");
     others.forEach(consumer::ack);
     await().until(() -> consumer.poll(0).isEmpty() && consumer.stats().unacknowledged() == 0);
@@ -290,7 +291,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
     assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
     for (String expected : List.of("a1", "a2", "a3")) {
-      List<ConsumerRecord> again = poll(consumer, 1);
+      List<ConsumerRecord<byte[], byte[]>> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
       assertThat(consumer.ack(again.get(0))).isTrue();
     }
@@ -344,7 +345,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void quarantineSendsTheWholeKeyToTheDeadLettersInOrderUnhandled() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3", "a4");
     Consumer consumer = manual(FailurePolicy.then(Action.QUARANTINE_KEY));
-    List<ConsumerRecord> first = poll(consumer, 5);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
     List<String> others = new ArrayList<>();
@@ -392,7 +393,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             });
     assertThat(consumer.poll(50)).isEmpty();
     down.set(false);
-    List<ConsumerRecord> trials = poll(consumer);
+    List<ConsumerRecord<byte[], byte[]>> trials = poll(consumer);
     assertThat(trials).hasSize(2);
     assertThat(consumer.health()).contains("poll returns a few");
     trials.forEach(this::see);
@@ -415,9 +416,9 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void whatIsGoneWithItsPartitionCannotFailAndDoesNotHoldUpItsKey() {
     produceKeyed("one", "a1", "a2");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 1_000, 1));
-    List<ConsumerRecord> first = poll(consumer, 2);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
-    List<ConsumerRecord> second = poll(consumer, 1);
+    List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
     long epoch = cluster.claimEpoch("g", "one", 0);
     cluster.fence("g", "one", 0, epoch + 500);
     await()
@@ -458,15 +459,15 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             config("t")
                 .withAckMode(AckMode.MANUAL)
                 .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 1)));
-    List<ConsumerRecord> all = poll(consumer, 12);
+    List<ConsumerRecord<byte[], byte[]>> all = poll(consumer, 12);
     Consumer next = other().consumer(config("t"), this::see);
     await().until(() -> consumer.assignment().size() == 3);
-    List<ConsumerRecord> moving =
+    List<ConsumerRecord<byte[], byte[]>> moving =
         all.stream()
             .filter(r -> !consumer.assignment().contains(new TopicPartition("t", r.partition())))
             .sorted(Comparator.comparing(ConsumerRecord::partition))
             .toList();
-    for (ConsumerRecord record : moving) {
+    for (ConsumerRecord<byte[], byte[]> record : moving) {
       // The second of each partition is taken back with the first.
       assertThat(consumer.fail(record, DOWN)).isEqualTo(record.offset() == 0);
     }
@@ -483,7 +484,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void givingAPartitionBackWaitsForNoBackOff() {
     produceKeyed("one", "a1", "a2");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 60_000));
-    List<ConsumerRecord> first = poll(consumer, 2);
+    List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     long start = System.nanoTime();
     consumer.close();
@@ -499,7 +500,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void failIsForPollAndForRecordsThatCanComeAgain() {
     produceKeyed("one", "a1");
     Consumer atMostOnce = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
-    ConsumerRecord record = poll(atMostOnce).get(0);
+    ConsumerRecord<byte[], byte[]> record = poll(atMostOnce).get(0);
     assertThat(atMostOnce.isCurrent(record)).isTrue();
     assertThatThrownBy(() -> atMostOnce.fail(record, DOWN))
         .isInstanceOf(InvalidArgumentException.class)

@@ -120,7 +120,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void whatAnEarlierOwnerHadProcessedIsNotLostAndTheClaimHolds() {
     produce("one", 0, 0, 20);
     Consumer first = client.consumer(config("one").withAckMode(AckMode.MANUAL));
-    List<ConsumerRecord> records = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await().until(() -> records.addAll(first.poll(100)) | records.size() == 20);
     records.subList(5, 20).forEach(first::ack);
     first.close();
@@ -256,7 +256,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     assertThat(consumer.commit(2_000)).isTrue();
     assertThat(committed("one", 0)).isEqualTo(10);
     produce("one", 0, 10, 1);
-    List<ConsumerRecord> next = poll(consumer);
+    List<ConsumerRecord<byte[], byte[]>> next = poll(consumer);
     assertThat(Records.values(next)).containsExactly("v10");
     assertThat(consumer.stats().unacknowledged()).isEqualTo(1);
   }

@@ -16,8 +16,8 @@ import org.junit.jupiter.api.Test;
 
 class HeadersTest {
 
-  private static ConsumerRecord record(List<RecordHeader> headers) {
-    return new ConsumerRecord("t", 3, 77, 1_000, null, null, headers);
+  private static ConsumerRecord<byte[], byte[]> record(List<RecordHeader> headers) {
+    return new ConsumerRecord<>("t", 3, 77, 1_000, null, null, headers);
   }
 
   @Test

@@ -103,7 +103,7 @@ class ReaderTest {
         client
             .producer(new ProducerConfig())
             .send(new ProducerRecord("t", 0, bytes("k"), bytes("v"), headers, 77L)));
-    ConsumerRecord record = read(reader(new ReaderConfig()), 1).get(0);
+    ConsumerRecord<byte[], byte[]> record = read(reader(new ReaderConfig()), 1).get(0);
     assertThat(record.topic()).isEqualTo("t");
     assertThat(record.partition()).isZero();
     assertThat(record.offset()).isZero();
@@ -174,7 +174,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(20).withMaxPollRecords(10));
     int got = 0;
     while (got < 400) {
-      List<ConsumerRecord> records = reader.poll(1_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(1_000);
       assertThat(records.size()).isLessThanOrEqualTo(10);
       got += records.size();
     }
@@ -193,7 +193,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(3));
     List<String> all = new ArrayList<>();
     while (all.size() < 50) {
-      List<ConsumerRecord> records = reader.poll(2_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(2_000);
       assertThat(records.size()).isBetween(1, 3);
       all.addAll(values(records));
     }
@@ -211,7 +211,7 @@ class ReaderTest {
     Map<Integer, List<String>> perPartition = new HashMap<>();
     int got = 0;
     while (got < 240) {
-      List<ConsumerRecord> records = reader.poll(2_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(2_000);
       assertThat(records.size()).as(reader.health()).isBetween(1, 4);
       got += records.size();
       records.forEach(
@@ -493,7 +493,7 @@ class ReaderTest {
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
     read(reader, 10);
     cluster.deleteBelow("t", 0, 60);
-    List<ConsumerRecord> before = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> before = new ArrayList<>();
     RecordsLostException lost =
         catchThrowableOfType(
             RecordsLostException.class,
@@ -576,7 +576,7 @@ class ReaderTest {
     TopicPartition t1 = new TopicPartition("t", 1);
     Reader reader = reader(new ReaderConfig(), T0, t1);
     reader.seek(T0, 1_000);
-    List<ConsumerRecord> records = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     int failures = 0;
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(10);
     while ((records.size() < 10 || failures == 0) && System.nanoTime() < deadline) {

@@ -56,8 +56,8 @@ public final class Records {
   }
 
   /** Polls until so many records are there. */
-  public static List<ConsumerRecord> read(Reader reader, int count) {
-    List<ConsumerRecord> records = new ArrayList<>();
+  public static List<ConsumerRecord<byte[], byte[]>> read(Reader reader, int count) {
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(WAIT_SECONDS);
     while (records.size() < count) {
       records.addAll(reader.poll(200));
@@ -75,7 +75,7 @@ public final class Records {
     return records;
   }
 
-  public static List<String> values(List<ConsumerRecord> records) {
+  public static List<String> values(List<ConsumerRecord<byte[], byte[]>> records) {
     return records.stream().map(r -> new String(r.value(), UTF_8)).toList();
   }
 }

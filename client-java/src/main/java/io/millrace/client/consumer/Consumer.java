@@ -36,7 +36,7 @@ public interface Consumer extends AutoCloseable {
    * list; also after {@link #wakeup}, and when the thread is interrupted, which stays set. Not with
    * a handler.
    */
-  List<ConsumerRecord> poll(long timeoutMillis);
+  List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis);
 
   /** Ends a poll that waits, or else the next one. */
   void wakeup();
@@ -47,7 +47,7 @@ public interface Consumer extends AutoCloseable {
    * @return false when it was acknowledged already, or its partition was taken away meanwhile: then
    *     it comes again, here or elsewhere
    */
-  boolean ack(ConsumerRecord record);
+  boolean ack(ConsumerRecord<byte[], byte[]> record);
 
   /**
    * In poll style: handling it failed, and the {@link FailurePolicy} says what comes next. It does
@@ -61,7 +61,7 @@ public interface Consumer extends AutoCloseable {
    *
    * @return false when it is not the caller's any more: see {@link #isCurrent}
    */
-  boolean fail(ConsumerRecord record, Throwable cause);
+  boolean fail(ConsumerRecord<byte[], byte[]> record, Throwable cause);
 
   /**
    * In poll style: whether the caller is still the one to handle it. No longer, once it is
@@ -69,7 +69,7 @@ public interface Consumer extends AutoCloseable {
    * of its key failed, or gone with its partition. A caller that looks before it handles keeps the
    * order of keys also over failures.
    */
-  boolean isCurrent(ConsumerRecord record);
+  boolean isCurrent(ConsumerRecord<byte[], byte[]> record);
 
   /**
    * Waits until everything that is processed is also stored. Without a handler, records of the last

@@ -1,14 +1,38 @@
 package io.millrace.client.consumer;
 
+import io.millrace.client.TopicPartition;
 import io.millrace.protocol.batch.RecordHeader;
 import java.util.List;
 
-/** A record as read; key and value may be null. The arrays belong to the caller. */
-public record ConsumerRecord(
+/**
+ * A record read from a partition.
+ *
+ * @param topic the topic that the record was read from
+ * @param partition the partition number
+ * @param offset the record's position in the partition
+ * @param timestampMillis the record's timestamp, in milliseconds since the epoch
+ * @param key the key, or null
+ * @param value the value, or null
+ * @param headers the headers, in the order they were written
+ * @param <K> the key type; {@code byte[]} without a serde
+ * @param <V> the value type; {@code byte[]} without a serde
+ */
+public record ConsumerRecord<K, V>(
     String topic,
     int partition,
     long offset,
     long timestampMillis,
-    byte[] key,
-    byte[] value,
-    List<RecordHeader> headers) {}
+    K key,
+    V value,
+    List<RecordHeader> headers) {
+
+  public TopicPartition topicPartition() {
+    return new TopicPartition(topic, partition);
+  }
+
+  /** Returns a copy with another key and value, such as their deserialized forms. */
+  public <A, B> ConsumerRecord<A, B> withKeyValue(A newKey, B newValue) {
+    return new ConsumerRecord<>(
+        topic, partition, offset, timestampMillis, newKey, newValue, headers);
+  }
+}

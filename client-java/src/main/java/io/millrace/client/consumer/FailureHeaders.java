@@ -73,7 +73,7 @@ public record FailureHeaders(
           DUE_AT);
 
   /** Null when the record is in its own topic. */
-  public static FailureHeaders of(ConsumerRecord record) {
+  public static FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<RecordHeader> headers = record.headers();
     String topic = StandardHeaders.text(headers, ORIGIN_TOPIC);
     if (topic == null) {

@@ -10,5 +10,5 @@ package io.millrace.client.consumer;
  */
 @FunctionalInterface
 public interface RecordHandler {
-  void handle(ConsumerRecord record) throws Exception;
+  void handle(ConsumerRecord<byte[], byte[]> record) throws Exception;
 }

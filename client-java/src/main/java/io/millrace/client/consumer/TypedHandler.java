@@ -15,7 +15,7 @@ public interface TypedHandler<K, V> {
   /**
    * @param record as it came, with headers and place
    */
-  void handle(K key, V value, ConsumerRecord record) throws Exception;
+  void handle(K key, V value, ConsumerRecord<byte[], byte[]> record) throws Exception;
 
   static <K, V> RecordHandler of(Serde<K> keys, Serde<V> values, TypedHandler<K, V> handler) {
     Checks.notNull("keys", keys);

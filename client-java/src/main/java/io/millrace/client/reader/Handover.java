@@ -44,7 +44,7 @@ final class Handover {
 
   /** Takes what is handed over, on the caller's thread. */
   interface Sink {
-    void take(Cursor cursor, ConsumerRecord record);
+    void take(Cursor cursor, ConsumerRecord<byte[], byte[]> record);
   }
 
   /**
@@ -187,8 +187,8 @@ final class Handover {
       }
     }
 
-    private ConsumerRecord received(RecordView record) {
-      return new ConsumerRecord(
+    private ConsumerRecord<byte[], byte[]> received(RecordView record) {
+      return new ConsumerRecord<>(
           cursor.partition.topic(),
           cursor.partition.partition(),
           record.offset(),

@@ -214,7 +214,7 @@ public final class ReaderImpl implements Reader {
   // ------------------------------------------------------------------------------ reading
 
   @Override
-  public List<ConsumerRecord> poll(long timeoutMillis) {
+  public List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
     Checks.atLeast("timeoutMillis", timeoutMillis, 0);
     locked(
         () ->
@@ -229,7 +229,7 @@ public final class ReaderImpl implements Reader {
     fetches.pump();
     long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
     while (true) {
-      List<ConsumerRecord> records = new ArrayList<>();
+      List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
       handover.collect(config.maxPollRecords(), (cursor, record) -> records.add(record));
       if (!records.isEmpty()) {
         fetches.pump();

@@ -57,7 +57,7 @@ public final class RecordFeed {
   }
 
   /** A record with the partition that it came from. */
-  public record Fed(Part part, ConsumerRecord record) {}
+  public record Fed(Part part, ConsumerRecord<byte[], byte[]> record) {}
 
   private final ReaderConfig config;
   private final ReaderState state = new ReaderState();

@@ -140,7 +140,7 @@ class ConsumerProperties {
       int until = random.nextInt(records);
       MillraceClient client = newClient();
       Consumer consumer = client.consumer(config);
-      List<ConsumerRecord> out = new ArrayList<>();
+      List<ConsumerRecord<byte[], byte[]>> out = new ArrayList<>();
       await()
           .atMost(Duration.ofSeconds(30))
           .pollInterval(Duration.ofMillis(1))
@@ -169,13 +169,13 @@ class ConsumerProperties {
   private static void pollOnce(
       Consumer consumer,
       boolean manual,
-      List<ConsumerRecord> out,
+      List<ConsumerRecord<byte[], byte[]>> out,
       Map<String, List<Integer>> handled,
       Random random) {
     out.addAll(consumer.poll(5));
-    List<ConsumerRecord> stay = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> stay = new ArrayList<>();
     Set<String> waiting = new HashSet<>();
-    for (ConsumerRecord record : out) {
+    for (ConsumerRecord<byte[], byte[]> record : out) {
       String key = new String(record.key(), UTF_8);
       boolean later = manual && (waiting.contains(key) || random.nextInt(4) == 0);
       if (!consumer.isCurrent(record)) {
@@ -239,7 +239,8 @@ class ConsumerProperties {
     return sum;
   }
 
-  private static void handle(ConsumerRecord record, Map<String, List<Integer>> handled) {
+  private static void handle(
+      ConsumerRecord<byte[], byte[]> record, Map<String, List<Integer>> handled) {
     ThreadLocalRandom chance = ThreadLocalRandom.current();
     if (chance.nextInt(4) == 0) {
       LockSupport.parkNanos(chance.nextInt(300_000));

@@ -81,7 +81,7 @@ class ConsumerTest extends ConsumerFixture {
     Consumer consumer = client.consumer(config("one"), this::see);
     assertThatThrownBy(() -> consumer.poll(1)).isInstanceOf(InvalidArgumentException.class);
     assertThatThrownBy(
-            () -> consumer.ack(new ConsumerRecord("one", 0, 0, 0, null, null, List.of())))
+            () -> consumer.ack(new ConsumerRecord<>("one", 0, 0, 0, null, null, List.of())))
         .isInstanceOf(InvalidArgumentException.class);
   }
 
@@ -186,7 +186,7 @@ class ConsumerTest extends ConsumerFixture {
   void manualAcknowledgementsInAnyOrderAreCommittedWithGaps() {
     produce("one", 0, 0, 6);
     Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
-    List<ConsumerRecord> records = new ArrayList<>();
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await().until(() -> records.addAll(consumer.poll(100)) | records.size() == 6);
     assertThat(consumer.ack(records.get(4))).isTrue();
     assertThat(consumer.ack(records.get(4))).isFalse();
@@ -258,7 +258,7 @@ class ConsumerTest extends ConsumerFixture {
         }
       }
       for (int polled = 0; polled < 15; ) {
-        List<ConsumerRecord> records = consumer.poll(5_000);
+        List<ConsumerRecord<byte[], byte[]>> records = consumer.poll(5_000);
         records.forEach(consumer::ack);
         polled += records.size();
       }

@@ -34,9 +34,9 @@ final class ConsumeBench {
     long lastRecordNanos = startNanos;
     while (read < records && !stop) {
       long begin = System.nanoTime();
-      List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
       long now = System.nanoTime();
-      for (ConsumerRecord record : polled) {
+      for (ConsumerRecord<byte[], byte[]> record : polled) {
         window.done(now, now - begin, bytes(record));
       }
       read += polled.size();
@@ -66,7 +66,7 @@ final class ConsumeBench {
     progress.clear();
   }
 
-  private static long bytes(ConsumerRecord record) {
+  private static long bytes(ConsumerRecord<byte[], byte[]> record) {
     return (record.key() == null ? 0 : record.key().length)
         + (record.value() == null ? 0 : record.value().length);
   }

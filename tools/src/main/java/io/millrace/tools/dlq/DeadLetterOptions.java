@@ -34,7 +34,7 @@ final class DeadLetterOptions {
       return keyOrNull == null && maxRecords == ALL;
     }
 
-    boolean matches(ConsumerRecord letter) {
+    boolean matches(ConsumerRecord<byte[], byte[]> letter) {
       return keyOrNull == null || Arrays.equals(keyOrNull.getBytes(UTF_8), letter.key());
     }
   }

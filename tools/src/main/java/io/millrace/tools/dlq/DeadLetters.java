@@ -112,7 +112,7 @@ public final class DeadLetters {
 
   /** Takes one letter; false = enough. */
   interface Visitor {
-    boolean visit(ConsumerRecord letter) throws InterruptedException;
+    boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
   }
 
   /** Open letters that were there when this was made, each partition in its order. */
@@ -127,14 +127,14 @@ public final class DeadLetters {
       }
       long quietSince = System.nanoTime();
       while (partitions.stream().anyMatch(tp -> reader.position(tp) < ends.get(tp))) {
-        List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
+        List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
         if (!polled.isEmpty()) {
           quietSince = System.nanoTime();
         } else if (System.nanoTime() - quietSince > timeout.toNanos()) {
           throw new CommandFailure(
               "no letter of " + topic + " for " + timeout.toSeconds() + " s: " + reader.health());
         }
-        for (ConsumerRecord letter : polled) {
+        for (ConsumerRecord<byte[], byte[]> letter : polled) {
           if (isOpen(letter)
               && selection.matches(letter)
               && (!visitor.visit(letter) || --left == 0)) {
@@ -146,7 +146,7 @@ public final class DeadLetters {
     }
   }
 
-  private boolean isOpen(ConsumerRecord letter) {
+  private boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
     TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
     CommittedOffset mark = marks.get(tp);
     return letter.offset() < ends.get(tp) && (mark == null || !mark.isProcessed(letter.offset()));
@@ -157,7 +157,7 @@ public final class DeadLetters {
     private final Map<TopicPartition, List<OffsetSpan>> pending = new LinkedHashMap<>();
 
     /** Refuses a letter that could not be marked; to be asked before anything is done with it. */
-    void checkCanMark(ConsumerRecord letter) {
+    void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       List<OffsetSpan> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
       append(ranges, letter.offset());
@@ -173,7 +173,7 @@ public final class DeadLetters {
       }
     }
 
-    void add(ConsumerRecord letter) {
+    void add(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), letter.offset());
     }

@@ -78,7 +78,7 @@ final class DlqShowCommand implements Callable<Integer> {
     return ExitCodes.OK;
   }
 
-  private void add(Rows rows, ConsumerRecord letter) {
+  private void add(Rows rows, ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders h = FailureHeaders.of(letter);
     var line = new ArrayList<Object>();
     line.add(letter.partition() + ":" + letter.offset());
@@ -97,7 +97,7 @@ final class DlqShowCommand implements Callable<Integer> {
     rows.add(line.toArray());
   }
 
-  private static String stack(ConsumerRecord letter) {
+  private static String stack(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     return headers == null || headers.stack() == null ? null : headers.stack().strip();
   }

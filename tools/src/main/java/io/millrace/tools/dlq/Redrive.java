@@ -141,7 +141,7 @@ final class Redrive {
   }
 
   /** Where a letter goes. */
-  String target(ConsumerRecord letter) {
+  String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     String origin = origin(letter, headers);
     String group = headers == null ? null : headers.group();
@@ -149,7 +149,7 @@ final class Redrive {
     return retry != null && topics.contains(retry) ? retry : origin;
   }
 
-  private String origin(ConsumerRecord letter, FailureHeaders headers) {
+  private String origin(ConsumerRecord<byte[], byte[]> letter, FailureHeaders headers) {
     if (headers != null) {
       return headers.originTopic();
     }
@@ -159,7 +159,7 @@ final class Redrive {
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }
 
-  private ProducerRecord copy(ConsumerRecord letter) {
+  private ProducerRecord copy(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders before = FailureHeaders.of(letter);
     String target = target(letter);
     boolean toRetryTopic = before != null && !target.equals(before.originTopic());
@@ -215,7 +215,7 @@ final class Redrive {
   private void countReturned(long waitMillis) {
     long deadline = System.nanoTime() + waitMillis * 1_000_000;
     do {
-      for (ConsumerRecord record : watch.poll(Math.min(waitMillis, 200))) {
+      for (ConsumerRecord<byte[], byte[]> record : watch.poll(Math.min(waitMillis, 200))) {
         if (run.equals(StandardHeaders.text(record.headers(), RUN))) {
           returned++;
         }

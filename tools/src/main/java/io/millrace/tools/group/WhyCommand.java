@@ -182,7 +182,7 @@ final class WhyCommand implements Callable<Integer> {
     try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(1))) {
       reader.assign(List.of(partition));
       reader.seek(partition, Math.max(each.getOffset(), each.getLogStart()));
-      List<ConsumerRecord> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
       byte[] key = records.isEmpty() ? null : records.get(0).key();
       return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";
     }

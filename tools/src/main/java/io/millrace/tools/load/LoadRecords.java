@@ -46,7 +46,7 @@ public final class LoadRecords {
   }
 
   /** Tells the verifier what this record is. */
-  public void judge(ConsumerRecord record, LoadVerifier verifier) {
+  public void judge(ConsumerRecord<byte[], byte[]> record, LoadVerifier verifier) {
     String key = record.key() == null ? "" : new String(record.key(), StandardCharsets.US_ASCII);
     if (!key.startsWith(prefix)) {
       verifier.passed(record.partition(), record.offset());

@@ -114,7 +114,7 @@ final class LoadRun {
   void read(Reader reader, Map<Integer, Long> starts) {
     var next = new HashMap<>(starts);
     while (!stopReading && !finished(next)) {
-      List<ConsumerRecord> polled;
+      List<ConsumerRecord<byte[], byte[]>> polled;
       try {
         polled = reader.poll(POLL_MILLIS);
         readerTrouble = "";
@@ -130,7 +130,7 @@ final class LoadRun {
         }
         continue;
       }
-      for (ConsumerRecord record : polled) {
+      for (ConsumerRecord<byte[], byte[]> record : polled) {
         records.judge(record, verifier);
         next.merge(record.partition(), record.offset() + 1, Math::max);
       }

@@ -101,7 +101,7 @@ public final class ConsumeRun {
                 + ", before the end of "
                 + Words.count(unfinished.size(), "partition"));
       }
-      List<ConsumerRecord> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
       if (!polled.isEmpty()) {
         lastRecordNanos = System.nanoTime();
       }
@@ -191,8 +191,8 @@ public final class ConsumeRun {
   }
 
   /** True when the limit of records is reached. */
-  private boolean write(List<ConsumerRecord> polled) throws IOException {
-    for (ConsumerRecord record : polled) {
+  private boolean write(List<ConsumerRecord<byte[], byte[]>> polled) throws IOException {
+    for (ConsumerRecord<byte[], byte[]> record : polled) {
       if (limits.ends() != null) {
         Long end = limits.ends().get(new TopicPartition(record.topic(), record.partition()));
         if (end != null && record.offset() >= end) {

@@ -137,7 +137,7 @@ final class GroupConsumeRun {
     }
   }
 
-  private void handle(ConsumerRecord record) throws IOException {
+  private void handle(ConsumerRecord<byte[], byte[]> record) throws IOException {
     handling.incrementAndGet();
     try {
       work(record);
@@ -146,7 +146,7 @@ final class GroupConsumeRun {
     }
   }
 
-  private void work(ConsumerRecord record) throws IOException {
+  private void work(ConsumerRecord<byte[], byte[]> record) throws IOException {
     if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
       throw new PostponedException("--max is reached");
     }

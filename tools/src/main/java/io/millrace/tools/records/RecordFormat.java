@@ -18,7 +18,7 @@ import java.util.Map;
 
 /** How a read record is written: the values of {@code --format}. */
 public interface RecordFormat {
-  void write(ConsumerRecord record, OutputStream out) throws IOException;
+  void write(ConsumerRecord<byte[], byte[]> record, OutputStream out) throws IOException;
 
   static RecordFormat parse(String text, String keySeparator) {
     return switch (text) {
@@ -44,7 +44,7 @@ public interface RecordFormat {
     Part VALUE = (record, out) -> writeOrNothing(record.value(), out);
     Part LINE_END = text("\n");
 
-    void write(ConsumerRecord record, OutputStream out) throws IOException;
+    void write(ConsumerRecord<byte[], byte[]> record, OutputStream out) throws IOException;
 
     static Part text(String text) {
       byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
@@ -122,7 +122,7 @@ public interface RecordFormat {
     }
 
     @Override
-    public void write(ConsumerRecord record, OutputStream out) throws IOException {
+    public void write(ConsumerRecord<byte[], byte[]> record, OutputStream out) throws IOException {
       for (Part part : parts) {
         part.write(record, out);
       }
@@ -135,7 +135,7 @@ public interface RecordFormat {
    */
   record Json() implements RecordFormat {
     @Override
-    public void write(ConsumerRecord record, OutputStream out) throws IOException {
+    public void write(ConsumerRecord<byte[], byte[]> record, OutputStream out) throws IOException {
       var object = new LinkedHashMap<String, Object>();
       object.put("topic", record.topic());
       object.put("partition", record.partition());

@@ -98,7 +98,7 @@ final class CopySearch {
   private final Map<TopicPartition, CopyTopic> topics = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> positions = new HashMap<>();
   private final Map<TopicPartition, Long> ends = new HashMap<>();
-  private final List<ConsumerRecord> hits = new ArrayList<>();
+  private final List<ConsumerRecord<byte[], byte[]>> hits = new ArrayList<>();
   private long read;
   private long leftNanos;
   private boolean removed;
@@ -204,7 +204,7 @@ final class CopySearch {
           stopReason = "the search ends after " + Words.millis(bounds.time().toMillis());
           return;
         }
-        for (ConsumerRecord record : reader.poll(POLL_MILLIS)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(POLL_MILLIS)) {
           inspect(record);
         }
         for (TopicPartition tp : left) {
@@ -221,7 +221,7 @@ final class CopySearch {
     }
   }
 
-  private void inspect(ConsumerRecord record) {
+  private void inspect(ConsumerRecord<byte[], byte[]> record) {
     TopicPartition tp = new TopicPartition(record.topic(), record.partition());
     if (record.offset() >= ends.get(tp)) {
       return;
@@ -259,7 +259,7 @@ final class CopySearch {
     for (Map.Entry<String, List<TopicPartition>> each : query.entrySet()) {
       commits.putAll(Calls.await(admin.committedOffsets(each.getKey(), each.getValue()), timeout));
     }
-    for (ConsumerRecord hit : hits) {
+    for (ConsumerRecord<byte[], byte[]> hit : hits) {
       TopicPartition tp = new TopicPartition(hit.topic(), hit.partition());
       CopyTopic topic = topics.get(tp);
       CommittedOffset commit = commits.get(tp);

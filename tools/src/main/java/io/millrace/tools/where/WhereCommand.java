@@ -118,7 +118,7 @@ public final class WhereCommand implements Callable<Integer> {
           location + " is not written yet: the committed end of " + tp + " is " + end);
     }
     // Read first: what groups have done by then can only be more.
-    ConsumerRecord read = location.offset() < start ? null : read(client, location);
+    ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
     List<OffsetFetchResult> groups =
         Calls.await(admin.groups().at(tp), timeout).stream()
             .filter(each -> onlyGroup == null || each.getGroup().equals(onlyGroup))
@@ -150,13 +150,13 @@ public final class WhereCommand implements Callable<Integer> {
   }
 
   /** Null when retention takes it at this moment. */
-  private static ConsumerRecord read(MillraceClient client, RecordLocation location) {
+  private static ConsumerRecord<byte[], byte[]> read(MillraceClient client, RecordLocation location) {
     TopicPartition tp = location.topicPartition();
     ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(OnLost.SKIP);
     try (Reader reader = client.reader(one)) {
       reader.assign(List.of(tp));
       reader.seek(tp, location.offset());
-      List<ConsumerRecord> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
       if (records.isEmpty()) {
         throw new CommandFailure(location + " cannot be read: " + reader.health());
       }
@@ -167,7 +167,7 @@ public final class WhereCommand implements Callable<Integer> {
   private CopySearch.Result search(
       MillraceClient client,
       RecordLocation location,
-      ConsumerRecord read,
+      ConsumerRecord<byte[], byte[]> read,
       List<OffsetFetchResult> groups)
       throws InterruptedException {
     List<String> done =
@@ -258,7 +258,7 @@ public final class WhereCommand implements Callable<Integer> {
 
   private void print(
       RecordLocation location,
-      ConsumerRecord read,
+      ConsumerRecord<byte[], byte[]> read,
       FailureHeaders own,
       long start,
       long end,

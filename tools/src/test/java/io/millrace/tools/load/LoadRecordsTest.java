@@ -22,8 +22,8 @@ class LoadRecordsTest {
     verifier.send(7);
   }
 
-  private static ConsumerRecord received(byte[] key, byte[] value) {
-    return new ConsumerRecord(TOPIC, 0, 0, 0, key, value, List.of());
+  private static ConsumerRecord<byte[], byte[]> received(byte[] key, byte[] value) {
+    return new ConsumerRecord<>(TOPIC, 0, 0, 0, key, value, List.of());
   }
 
   @ParameterizedTest
@@ -77,7 +77,7 @@ class LoadRecordsTest {
   void recordsOfOthersArePassed() {
     records.judge(received("other:7".getBytes(), "x".getBytes()), verifier);
     records.judge(
-        new ConsumerRecord(TOPIC, 0, 1, 0, null, "no key".getBytes(), List.of()), verifier);
+        new ConsumerRecord<>(TOPIC, 0, 1, 0, null, "no key".getBytes(), List.of()), verifier);
 
     assertThat(verifier.counts().read()).isZero();
     assertThat(verifier.counts().violations()).isEmpty();

@@ -36,7 +36,7 @@ class ConsumeRunTest {
 
   /** Hands out prepared polls, then nothing. */
   private static final class FakeReader implements Reader {
-    final Deque<List<ConsumerRecord>> polls = new ArrayDeque<>();
+    final Deque<List<ConsumerRecord<byte[], byte[]>>> polls = new ArrayDeque<>();
     final Map<TopicPartition, Long> positions = new HashMap<>(Map.of(P0, 0L, P1, 0L));
 
     void prepare(ConsumerRecord... records) {
@@ -44,9 +44,9 @@ class ConsumeRunTest {
     }
 
     @Override
-    public List<ConsumerRecord> poll(long timeoutMillis) {
-      List<ConsumerRecord> records = polls.isEmpty() ? List.of() : polls.remove();
-      for (ConsumerRecord record : records) {
+    public List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
+      List<ConsumerRecord<byte[], byte[]>> records = polls.isEmpty() ? List.of() : polls.remove();
+      for (ConsumerRecord<byte[], byte[]> record : records) {
         positions.put(new TopicPartition(record.topic(), record.partition()), record.offset() + 1);
       }
       return records;
@@ -117,8 +117,8 @@ class ConsumeRunTest {
   private final FakeReader reader = new FakeReader();
   private final ByteArrayOutputStream out = new ByteArrayOutputStream();
 
-  private static ConsumerRecord record(int partition, long offset) {
-    return new ConsumerRecord(
+  private static ConsumerRecord<byte[], byte[]> record(int partition, long offset) {
+    return new ConsumerRecord<>(
         TOPIC, partition, offset, 0, null, (partition + ":" + offset).getBytes(), List.of());
   }
 

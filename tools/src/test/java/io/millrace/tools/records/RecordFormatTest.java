@@ -20,17 +20,20 @@ class RecordFormatTest {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
-  private static ConsumerRecord record(byte[] key, byte[] value, RecordHeader... headers) {
-    return new ConsumerRecord("orders", 3, 42, 1_700_000_000_000L, key, value, List.of(headers));
+  private static ConsumerRecord<byte[], byte[]> record(
+      byte[] key, byte[] value, RecordHeader... headers) {
+    return new ConsumerRecord<>("orders", 3, 42, 1_700_000_000_000L, key, value, List.of(headers));
   }
 
-  private static byte[] written(String format, ConsumerRecord record) throws IOException {
+  private static byte[] written(String format, ConsumerRecord<byte[], byte[]> record)
+      throws IOException {
     var out = new ByteArrayOutputStream();
     RecordFormat.parse(format, "\t").write(record, out);
     return out.toByteArray();
   }
 
-  private static String text(String format, ConsumerRecord record) throws IOException {
+  private static String text(String format, ConsumerRecord<byte[], byte[]> record)
+      throws IOException {
     return new String(written(format, record), StandardCharsets.UTF_8);
   }
 

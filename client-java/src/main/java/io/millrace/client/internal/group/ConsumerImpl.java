@@ -97,7 +97,7 @@ public final class ConsumerImpl implements Consumer {
   // ------------------------------------------------------------------------------ poll style
 
   @Override
-  public List<ConsumerRecord> poll(long timeoutMillis) {
+  public List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
     Checks.atLeast("timeoutMillis", timeoutMillis, 0);
     checkOpen();
     requirePollStyle("poll");
@@ -112,7 +112,7 @@ public final class ConsumerImpl implements Consumer {
   }
 
   @Override
-  public boolean ack(ConsumerRecord record) {
+  public boolean ack(ConsumerRecord<byte[], byte[]> record) {
     if (config.ackMode() != AckMode.MANUAL) {
       throw new InvalidArgumentException(
           "ack is for mode MANUAL and this consumer is " + config.ackMode());
@@ -121,7 +121,7 @@ public final class ConsumerImpl implements Consumer {
     return loop == null ? ackHandled(record) : loop.ack(record);
   }
 
-  private boolean ackHandled(ConsumerRecord record) {
+  private boolean ackHandled(ConsumerRecord<byte[], byte[]> record) {
     boolean[] acked = {false};
     core.locked(
         () -> {
@@ -136,7 +136,7 @@ public final class ConsumerImpl implements Consumer {
   }
 
   @Override
-  public boolean fail(ConsumerRecord record, Throwable cause) {
+  public boolean fail(ConsumerRecord<byte[], byte[]> record, Throwable cause) {
     requirePollStyle("fail");
     if (config.ackMode() == AckMode.AT_MOST_ONCE) {
       throw new InvalidArgumentException(
@@ -148,7 +148,7 @@ public final class ConsumerImpl implements Consumer {
   }
 
   @Override
-  public boolean isCurrent(ConsumerRecord record) {
+  public boolean isCurrent(ConsumerRecord<byte[], byte[]> record) {
     requirePollStyle("isCurrent");
     return loop.isOut(Checks.notNull("record", record));
   }

@@ -49,7 +49,10 @@ final class FailureCopies implements AutoCloseable {
 
   /** Completes with the receipt: only then the record may count as processed where it was. */
   CompletableFuture<Receipt> send(
-      String target, String baseTopic, ConsumerRecord record, FailureHeaders headers) {
+      String target,
+      String baseTopic,
+      ConsumerRecord<byte[], byte[]> record,
+      FailureHeaders headers) {
     return exists(target, baseTopic)
         .thenCompose(made -> send(copy(target, record, headers)))
         .handle(
@@ -73,7 +76,8 @@ final class FailureCopies implements AutoCloseable {
         : CompletableFuture.failedFuture(cause(failure));
   }
 
-  private static ProducerRecord copy(String target, ConsumerRecord record, FailureHeaders headers) {
+  private static ProducerRecord copy(
+      String target, ConsumerRecord<byte[], byte[]> record, FailureHeaders headers) {
     ProducerRecord copy =
         ProducerRecord.of(target, record.key(), record.value())
             .withHeaders(headers.addTo(record.headers()));

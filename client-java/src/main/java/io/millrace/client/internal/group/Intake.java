@@ -62,7 +62,7 @@ final class Intake {
   }
 
   private Task task(Owned owned, RecordFeed.Fed fed) {
-    ConsumerRecord record = fed.record();
+    ConsumerRecord<byte[], byte[]> record = fed.record();
     OrderingKey lane = OrderingKey.of(core.config.ordering(), owned.baseTopic, record);
     return new Task(owned, fed.part(), record, lane);
   }

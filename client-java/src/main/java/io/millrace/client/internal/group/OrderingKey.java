@@ -20,7 +20,7 @@ record OrderingKey(String scope, byte[] key) {
    * @param topic in which the record was produced: a key is one lane also when some of its records
    *     come from a retry topic
    */
-  static OrderingKey of(Ordering ordering, String topic, ConsumerRecord record) {
+  static OrderingKey of(Ordering ordering, String topic, ConsumerRecord<byte[], byte[]> record) {
     if (ordering == Ordering.PARTITION) {
       return new OrderingKey(record.topic() + '/' + record.partition(), null);
     }
@@ -30,7 +30,7 @@ record OrderingKey(String scope, byte[] key) {
   }
 
   /** A record that waits for no other. */
-  static OrderingKey unordered(ConsumerRecord record) {
+  static OrderingKey unordered(ConsumerRecord<byte[], byte[]> record) {
     return new OrderingKey(record.topic() + '/' + record.partition() + '/' + record.offset(), null);
   }
 

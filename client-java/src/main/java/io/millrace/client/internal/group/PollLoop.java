@@ -30,7 +30,7 @@ final class PollLoop {
     this.work = work;
   }
 
-  List<ConsumerRecord> poll(long timeoutMillis) {
+  List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
     if (!polling.compareAndSet(false, true)) {
       throw new InvalidArgumentException(
           "another thread is in poll, and each poll counts the records of the one before as"
@@ -43,13 +43,13 @@ final class PollLoop {
     }
   }
 
-  private List<ConsumerRecord> pollAlone(long timeoutMillis) {
+  private List<ConsumerRecord<byte[], byte[]>> pollAlone(long timeoutMillis) {
     core.locked(work::nextPollBegins);
     long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
     int most = core.config.prefetch().maxPollRecords();
     while (true) {
       core.intake().take(most);
-      List<ConsumerRecord> records = next(most);
+      List<ConsumerRecord<byte[], byte[]>> records = next(most);
       long left = deadline - Ticks.now();
       if (!records.isEmpty() || left <= 0) {
         return records;
@@ -67,7 +67,7 @@ final class PollLoop {
   }
 
   /** What is there; throws what needs a decision. */
-  private List<ConsumerRecord> next(int most) {
+  private List<ConsumerRecord<byte[], byte[]>> next(int most) {
     core.lock.lock();
     try {
       if (core.isClosing()) {
@@ -76,7 +76,7 @@ final class PollLoop {
       if (core.fatal != null) {
         throw core.fatal;
       }
-      List<ConsumerRecord> records = work.poll(most);
+      List<ConsumerRecord<byte[], byte[]>> records = work.poll(most);
       if (records.isEmpty()) {
         core.deletedTopics().look();
         throwWhatNeedsADecision();
@@ -131,20 +131,20 @@ final class PollLoop {
     core.locked(work::nextPollBegins);
   }
 
-  boolean ack(ConsumerRecord record) {
+  boolean ack(ConsumerRecord<byte[], byte[]> record) {
     boolean[] acked = {false};
     core.locked(() -> acked[0] = work.ack(record));
     return acked[0];
   }
 
-  boolean fail(ConsumerRecord record, Throwable cause) {
+  boolean fail(ConsumerRecord<byte[], byte[]> record, Throwable cause) {
     FailureKind kind = work.policy().kindOf(cause);
     boolean[] failed = {false};
     core.locked(() -> failed[0] = work.fail(record, cause, kind));
     return failed[0];
   }
 
-  boolean isOut(ConsumerRecord record) {
+  boolean isOut(ConsumerRecord<byte[], byte[]> record) {
     core.lock.lock();
     try {
       return work.isOut(record);

@@ -45,7 +45,7 @@ final class PollWork implements Work {
   private final ArrayDeque<Task> ready = new ArrayDeque<>();
 
   /** By the very record that poll returned. */
-  private final Map<ConsumerRecord, Task> out = new IdentityHashMap<>();
+  private final Map<ConsumerRecord<byte[], byte[]>, Task> out = new IdentityHashMap<>();
 
   /** Those of the last poll that are out. */
   private final Set<Task> polled = new LinkedHashSet<>();
@@ -115,8 +115,8 @@ final class PollWork implements Work {
     policy.regainCredit();
   }
 
-  List<ConsumerRecord> poll(int most) {
-    List<ConsumerRecord> records = new ArrayList<>();
+  List<ConsumerRecord<byte[], byte[]>> poll(int most) {
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     long now = Ticks.now();
     for (Task task = next(now); task != null; task = next(now)) {
       out.put(task.record, task);
@@ -156,12 +156,12 @@ final class PollWork implements Work {
   // ------------------------------------------------------------------------------ what became
 
   /** Whether the application is still the one to say what became of it. */
-  boolean isOut(ConsumerRecord record) {
+  boolean isOut(ConsumerRecord<byte[], byte[]> record) {
     Task task = out.get(record);
     return task != null && task.counts();
   }
 
-  boolean ack(ConsumerRecord record) {
+  boolean ack(ConsumerRecord<byte[], byte[]> record) {
     if (!isOut(record)) {
       return false;
     }
@@ -176,7 +176,7 @@ final class PollWork implements Work {
     wakePoll();
   }
 
-  boolean fail(ConsumerRecord record, Throwable failure, FailureKind kind) {
+  boolean fail(ConsumerRecord<byte[], byte[]> record, Throwable failure, FailureKind kind) {
     if (!isOut(record)) {
       return false;
     }

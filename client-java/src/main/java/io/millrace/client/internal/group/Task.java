@@ -13,7 +13,7 @@ final class Task {
 
   final Owned owned;
   final RecordFeed.Part part;
-  final ConsumerRecord record;
+  final ConsumerRecord<byte[], byte[]> record;
   OrderingKey lane;
 
   /** Where it stands among the records that were delivered. */
@@ -47,7 +47,7 @@ final class Task {
   /** The lane that it is the first of while poll's caller has it; null = it was in none. */
   KeyQueue<Task> outOfLane;
 
-  Task(Owned owned, RecordFeed.Part part, ConsumerRecord record, OrderingKey lane) {
+  Task(Owned owned, RecordFeed.Part part, ConsumerRecord<byte[], byte[]> record, OrderingKey lane) {
     this.owned = owned;
     this.part = part;
     this.record = record;

@@ -65,7 +65,7 @@ final class ReadBack {
                   + "; "
                   + reader.health().lines().findFirst().orElse("no further facts"));
         }
-        List<ConsumerRecord> polled = List.of();
+        List<ConsumerRecord<byte[], byte[]>> polled = List.of();
         try {
           polled = reader.poll(POLL_MILLIS);
         } catch (MillraceException e) {
@@ -75,7 +75,7 @@ final class ReadBack {
             return next - from;
           }
         }
-        for (ConsumerRecord record : polled) {
+        for (ConsumerRecord<byte[], byte[]> record : polled) {
           records.judge(record, verifier);
           next = Math.max(next, record.offset() + 1);
         }
