@@ -262,7 +262,7 @@ public final class Broker implements AutoCloseable {
     stopBalancing();
     try {
       if (handOverMillis > 0) {
-        parts.transfers.handOverAll(handOverMillis);
+        parts.transfers.transferAll(handOverMillis);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

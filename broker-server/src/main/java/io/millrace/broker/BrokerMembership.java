@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.MetadataState;
 import io.millrace.broker.cluster.TargetKeeper;
 import io.millrace.broker.cluster.WokenThread;
+import io.millrace.broker.replica.LocalRaftGroups;
 import java.util.function.IntPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -30,7 +31,7 @@ final class BrokerMembership
       MetadataGroup group,
       LeaderDirectory leaders,
       MetadataService metadata,
-      LocalGroups groups,
+      LocalRaftGroups groups,
       Predicate<MetadataState> caughtUp,
       IntPredicate up,
       LongSupplier nowMillis) {

@@ -1,5 +1,8 @@
 package io.millrace.broker;
 
+import io.millrace.broker.admin.GroupRecovery;
+import io.millrace.broker.admin.ReplicaAdmin;
+import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.cluster.BalancerDriver;
@@ -30,14 +33,19 @@ import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.SliceInspector;
 import io.millrace.broker.raft.RaftContext;
-import io.millrace.broker.raft.Replicas;
-import io.millrace.broker.raft.refill.ReplicaSource;
-import io.millrace.broker.raft.storage.VotesJournal;
-import io.millrace.broker.raft.storage.VotesLostException;
+import io.millrace.broker.raft.storage.HardStateLostException;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.NetworkFaults;
 import io.millrace.broker.raft.transport.PeerCredentials;
 import io.millrace.broker.raft.transport.PeerNetwork;
 import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.replica.LeaderTransfers;
+import io.millrace.broker.replica.LocalPartitions;
+import io.millrace.broker.replica.LocalRaftGroups;
+import io.millrace.broker.replica.MetadataMembership;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.RetentionManager;
+import io.millrace.broker.replica.repair.ReplicaSource;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
@@ -83,7 +91,7 @@ final class BrokerParts {
   final LocalBroker identity;
   final HashedWheelTimer timer;
   final ThreadScheduler scheduler;
-  final VotesJournal votes;
+  final HardStateStore votes;
   final NettyServer server;
   final EventLoopGroup peerLoops;
   final ExecutorService readers;
@@ -94,7 +102,7 @@ final class BrokerParts {
 
   final PeerNetwork network;
   final PeerRequests peerRequests;
-  final Replicas replicas;
+  final ReplicaManager replicas;
   final MetadataGroup metadataGroup = new MetadataGroup();
   final OtherBrokers others;
   final ClusterMetadata metadata;
@@ -110,7 +118,7 @@ final class BrokerParts {
   final FetchCoordinator fetches;
   final DiskSpace diskSpace;
   final StatusReport status;
-  final RetentionDriver retention;
+  final RetentionManager retention;
   final MetadataMembership metadataMembership;
   final BrokerMembership membership;
 
@@ -161,7 +169,7 @@ final class BrokerParts {
                 id,
                 identity.incarnation().toString(),
                 () -> advertised,
-                () -> metadataMembership().joins()),
+                () -> metadataMembership().isJoining()),
             addresses,
             knownPeers,
             credentials,
@@ -171,7 +179,7 @@ final class BrokerParts {
             config.network().maxFrameBytes());
     peerRequests = new PeerRequests(id, network::heard, timer, network.lateAnswers());
     replicas =
-        new Replicas(
+        new ReplicaManager(
             new RaftContext(
                 id,
                 disk,
@@ -203,7 +211,7 @@ final class BrokerParts {
             UUID::randomUUID);
     metadata.askWithoutLeader(others::any);
     metadata.giveUpOn(others::seemsDown);
-    replicas.askForRefills(group -> others.holdersOf(group, partitions().idOf(group)));
+    replicas.setReplicaLocator(group -> others.holdersOf(group, partitions().idOf(group)));
     announcer =
         new LeaderAnnouncer(
             id,
@@ -223,7 +231,7 @@ final class BrokerParts {
             fatal,
             entry ->
                 MetadataCommands.registerBroker(
-                    entry, metadataMembership.joins(), directory.bootstrapVoters()),
+                    entry, metadataMembership.isJoining(), directory.bootstrapVoters()),
             metadataMembership::registered);
     PartitionEnvironment environment =
         new PartitionEnvironment(
@@ -247,8 +255,8 @@ final class BrokerParts {
     groups = new GroupRuntime(id, metadataGroup);
     featureLevels = new FeatureLevels(metadataGroup, metadata, scheduler, Broker.FEATURE_LEVEL);
     transfers = new LeaderTransfers(id, partitions, replicas, others::canLead);
-    LocalGroups raftGroups =
-        new LocalGroups(id, replicas, partitions, links, transfers::move, others::canLead);
+    LocalRaftGroups raftGroups =
+        new LocalRaftGroups(id, replicas, partitions, links, transfers::move, others::canLead);
     membership =
         new BrokerMembership(
             id,
@@ -260,7 +268,7 @@ final class BrokerParts {
             others::isReachable,
             scheduler::nowMillis);
     retention =
-        new RetentionDriver(
+        new RetentionManager(
             id, partitions, replicas, metadata, config.retention(), diskSpace::level);
     reconciler =
         new Reconciler(identity, metadata, registrar::isCaughtUp, partitions, scheduler::nowMillis);
@@ -342,7 +350,7 @@ final class BrokerParts {
             replicas.refills(),
             replicas::has,
             copies,
-            new OperatorCommands(
+            new ReplicaAdmin(
                 id,
                 metadataGroup,
                 replicas,
@@ -362,17 +370,17 @@ final class BrokerParts {
             credentials.tls());
   }
 
-  private static VotesJournal openVotes(Disk disk, DataDirectory directory) throws IOException {
+  private static HardStateStore openVotes(Disk disk, DataDirectory directory) throws IOException {
     try {
-      return VotesJournal.open(disk, directory.raft(), directory.identity().id());
-    } catch (VotesLostException lost) {
+      return HardStateStore.open(disk, directory.raft(), directory.identity().id());
+    } catch (HardStateLostException lost) {
       throw directory.mustBeginAnew(lost.getMessage());
     }
   }
 
   /** Whose replica was given up gets no entries any more, so others have to say it. */
   private void metadataIdxSaid(int idx) {
-    if (metadataMembership.isGivenUpFor(idx)) {
+    if (metadataMembership.isReplacedBy(idx)) {
       registrar.registerAgain();
     }
   }

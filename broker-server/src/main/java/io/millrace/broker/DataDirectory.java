@@ -318,7 +318,7 @@ public final class DataDirectory implements AutoCloseable {
   }
 
   /** Reads and repairs a file of this directory without which the broker cannot take part. */
-  Map<String, String> read(TwoCopies file) throws IOException {
+  public Map<String, String> read(TwoCopies file) throws IOException {
     String damage = file.damage();
     if (damage != null) {
       throw mustBeginAnew(damage);

@@ -4,7 +4,7 @@ import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.LogFormatException;
 import io.millrace.broker.log.SegmentFormat;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -31,11 +31,11 @@ final class FormatCheck {
    */
   static void run(Disk disk, Path dataDirectory) throws IOException {
     Path raft = StoredFiles.raft(dataDirectory);
-    for (String name : List.of(VotesJournal.FILE_A, VotesJournal.FILE_B)) {
+    for (String name : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
       refuseNewer(
           raft.resolve(name),
-          VotesJournal.formatOf(disk, raft.resolve(name)),
-          VotesJournal.FORMAT_VERSION);
+          HardStateStore.formatOf(disk, raft.resolve(name)),
+          HardStateStore.FORMAT_VERSION);
     }
     refuseNewerText(disk, dataDirectory.resolve(LifecycleFile.FILE_NAME));
     refuseNewerText(disk, raft.resolve(KnownPeers.FILE));

@@ -38,7 +38,7 @@ import java.util.function.Function;
  *
  * <p>Threads: any; nothing blocks.
  */
-final class PeerLinks implements MetadataForwarder, LeaderAnnouncer.Sender, LeaderMover {
+public final class PeerLinks implements MetadataForwarder, LeaderAnnouncer.Sender, LeaderMover {
 
   private static final long ANNOUNCEMENT_TIMEOUT_MILLIS = 2000;
   private static final long TRANSFER_TIMEOUT_MILLIS = 5000;
@@ -136,7 +136,7 @@ final class PeerLinks implements MetadataForwarder, LeaderAnnouncer.Sender, Lead
   }
 
   /** What another broker says of its replica of a group. */
-  CompletableFuture<ReplicaStateResponse> replicaState(int brokerId, String group) {
+  public CompletableFuture<ReplicaStateResponse> replicaState(int brokerId, String group) {
     return request(
         brokerId,
         ApiKind.REPLICA_STATE,

@@ -1,7 +1,7 @@
 package io.millrace.broker;
 
 import io.millrace.broker.log.Disk;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.file.Path;
 
@@ -16,7 +16,7 @@ import java.nio.file.Path;
  * raft/peers            incarnations of the other brokers, and peers.copy
  * </pre>
  */
-final class RaftDirectory {
+public final class RaftDirectory {
 
   static final String NAME = "raft";
   static final String META = "meta";
@@ -28,7 +28,7 @@ final class RaftDirectory {
     Path raft = dataDirectory.resolve(NAME);
     disk.createDirectory(raft);
     disk.createDirectory(meta(raft));
-    VotesJournal.create(disk, raft);
+    HardStateStore.create(disk, raft);
   }
 
   /** True for what an interrupted format leaves: nobody has voted or stored anything. */
@@ -37,7 +37,7 @@ final class RaftDirectory {
     return !disk.exists(meta) || disk.list(meta).isEmpty();
   }
 
-  static Path meta(Path raft) {
+  public static Path meta(Path raft) {
     return raft.resolve(META);
   }
 }

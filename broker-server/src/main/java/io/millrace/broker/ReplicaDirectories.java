@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
  * <p>Threads: the reconciler's; {@link #create} of different replicas several at once. Durability:
  * each change is fsynced, its directory entry too, when the method returns.
  */
-final class ReplicaDirectories {
+public final class ReplicaDirectories {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaDirectories.class);
 
@@ -52,11 +52,11 @@ final class ReplicaDirectories {
     this.incarnation = incarnation;
   }
 
-  Path of(ReplicaId id) {
+  public Path of(ReplicaId id) {
     return topics.resolve(id.topicId() + "-" + id.partition());
   }
 
-  Set<ReplicaId> all() throws IOException {
+  public Set<ReplicaId> all() throws IOException {
     Set<ReplicaId> all = new TreeSet<>();
     for (Path directory : disk.list(topics)) {
       Matcher name = NAME.matcher(directory.getFileName().toString());
@@ -81,7 +81,7 @@ final class ReplicaDirectories {
     }
   }
 
-  DirectoryState state(ReplicaId id) throws IOException {
+  public DirectoryState state(ReplicaId id) throws IOException {
     Path directory = of(id);
     if (!disk.exists(directory)) {
       return DirectoryState.MISSING;
@@ -99,13 +99,13 @@ final class ReplicaDirectories {
     return file.read().equals(identity(id)) ? DirectoryState.PRESENT : DirectoryState.FOREIGN;
   }
 
-  void create(ReplicaId id) throws IOException {
+  public void create(ReplicaId id) throws IOException {
     Path directory = of(id);
     disk.createDirectory(directory);
     idFile(directory).write(identity(id));
   }
 
-  void setAside(ReplicaId id) throws IOException {
+  public void setAside(ReplicaId id) throws IOException {
     Path directory = of(id);
     if (!disk.exists(directory)) {
       return;
@@ -122,7 +122,7 @@ final class ReplicaDirectories {
    * Deletes a replica's directory, what was set aside of it, and what an earlier deletion left that
    * did not come to its end.
    */
-  void deleteAll(ReplicaId id) throws IOException {
+  public void deleteAll(ReplicaId id) throws IOException {
     moveToDelete(id);
     deleteMoved(id);
     deleteAside(id);
@@ -140,7 +140,7 @@ final class ReplicaDirectories {
   }
 
   /** Takes a directory away for good, in a way that can be gone on with after a crash. */
-  void moveToDelete(ReplicaId id) throws IOException {
+  public void moveToDelete(ReplicaId id) throws IOException {
     Path directory = of(id);
     if (disk.exists(directory)) {
       deleteMoved(id); // Of an attempt whose directory came back from somewhere.
@@ -150,7 +150,7 @@ final class ReplicaDirectories {
   }
 
   /** Deletes what {@link #moveToDelete} left; nothing there is fine. */
-  void deleteMoved(ReplicaId id) throws IOException {
+  public void deleteMoved(ReplicaId id) throws IOException {
     if (disk.exists(gone(id))) {
       deleteTree(gone(id));
       disk.syncDirectory(topics);

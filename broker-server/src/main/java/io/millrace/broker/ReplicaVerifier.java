@@ -11,7 +11,7 @@ import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.log.SyncMark;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.StoredVotes;
+import io.millrace.broker.raft.storage.HardStateInspector;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -109,7 +109,7 @@ public final class ReplicaVerifier {
       }
     }
     CheckpointStore store = CheckpointStore.open(disk, directory);
-    for (CheckpointStore.Damaged damaged : store.damaged()) {
+    for (CheckpointStore.CorruptFile damaged : store.corruptFiles()) {
       problems.add(new LogProblem(Severity.DAMAGE, damaged.file(), damaged.reason()));
     }
     return store.checkpoints();
@@ -140,14 +140,14 @@ public final class ReplicaVerifier {
       return null;
     }
     String group = StoredFiles.groupOf(directory, cluster);
-    StoredVotes.Report votes;
+    HardStateInspector.Report votes;
     try {
-      votes = StoredVotes.verify(disk, StoredFiles.raft(data), Patience.NONE);
+      votes = HardStateInspector.verify(disk, StoredFiles.raft(data), Patience.NONE);
     } catch (IOException e) {
       // As above.
       return null;
     }
-    return group == null ? null : votes.mark(group);
+    return group == null ? null : votes.recoveryPoint(group);
   }
 
   private static void checkCheckpoint(

@@ -6,7 +6,8 @@ import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.LogProblem;
 import io.millrace.broker.log.LogProblem.Severity;
 import io.millrace.broker.log.SegmentName;
-import io.millrace.broker.raft.storage.StoredVotes;
+import io.millrace.broker.raft.storage.HardStateInspector;
+import io.millrace.broker.replica.MetadataMembership;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -41,7 +42,7 @@ public final class StoredFiles {
   /** What stands at a path that exists. */
   public static Kind kindOf(Disk disk, Path path) throws IOException {
     if (!disk.isDirectory(path)) {
-      return StoredVotes.isVotesFile(path)
+      return HardStateInspector.isHardStateFile(path)
           ? Kind.VOTES_FILE
           : path.getFileName().toString().endsWith(".log") ? Kind.SEGMENT : Kind.OTHER;
     }

@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
  * <p>Durability: {@link #write} replaces the file, then the copy, so the file is never the older
  * one. Errors: {@link DataDirectoryException} if neither can be read.
  */
-final class TwoCopies {
+public final class TwoCopies {
 
   private static final Logger LOG = LoggerFactory.getLogger(TwoCopies.class);
 
@@ -25,7 +25,7 @@ final class TwoCopies {
   private final CheckedTextFile file;
   private final CheckedTextFile copy;
 
-  TwoCopies(Disk disk, Path path, int format) {
+  public TwoCopies(Disk disk, Path path, int format) {
     this.path = path;
     this.file = new CheckedTextFile(disk, path, format);
     this.copy = new CheckedTextFile(disk, copyOf(path), format);
@@ -41,11 +41,11 @@ final class TwoCopies {
   }
 
   /** False only if it was never written, or if both are gone. */
-  boolean exists() {
+  public boolean exists() {
     return file.exists() || copy.exists();
   }
 
-  void write(Map<String, String> values) throws IOException {
+  public void write(Map<String, String> values) throws IOException {
     file.write(values);
     copy.write(values);
   }

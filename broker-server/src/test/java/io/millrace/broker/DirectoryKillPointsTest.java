@@ -8,8 +8,8 @@ import io.millrace.broker.cluster.ReplicaId;
 import io.millrace.broker.log.DiskFile;
 import io.millrace.broker.log.KillPoints;
 import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.raft.storage.SmallVotes;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.SmallHardState;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -108,7 +108,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void check() throws Exception {
-      VotesJournal votes = VotesJournal.open(disk, open.raft(), 1);
+      HardStateStore votes = HardStateStore.open(disk, open.raft(), 1);
       votes.saveVote("g", 1, "");
       votes.close();
       stop();
@@ -142,7 +142,7 @@ class DirectoryKillPointsTest {
     private final ReplicaId other = new ReplicaId(new UUID(1, 3), 0, 0);
     private final SimulatedDisk disk;
     private final ReplicaDirectories directories;
-    private VotesJournal votes;
+    private HardStateStore votes;
     private Known known = Known.NOTHING;
 
     ReplicaDirectoryLife(long seed) {
@@ -151,7 +151,7 @@ class DirectoryKillPointsTest {
       try {
         disk.createDirectory(TOPICS);
         disk.createDirectory(RAFT);
-        SmallVotes.create(disk, RAFT);
+        SmallHardState.create(disk, RAFT);
         directories.create(other);
       } catch (IOException e) {
         throw new AssertionError(e);
@@ -165,7 +165,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void work() throws Exception {
-      votes = SmallVotes.open(disk, RAFT);
+      votes = SmallHardState.open(disk, RAFT);
       create();
       delete();
     }
@@ -206,7 +206,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void start() throws IOException {
-      votes = SmallVotes.open(disk, RAFT);
+      votes = SmallHardState.open(disk, RAFT);
       DirectoryState state = directories.state(id);
       assertThat(state).isNotEqualTo(DirectoryState.FOREIGN);
       switch (known) {
@@ -226,7 +226,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void check() throws IOException {
-      assertThat(votes.knows(id.groupName())).isFalse();
+      assertThat(votes.contains(id.groupName())).isFalse();
       assertThat(disk.list(TOPICS)).containsExactly(directories.of(other));
       assertThat(directories.state(other)).isEqualTo(DirectoryState.PRESENT);
       assertThat(disk.allContent().keySet())

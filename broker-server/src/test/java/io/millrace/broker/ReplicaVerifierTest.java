@@ -21,8 +21,8 @@ import io.millrace.broker.log.SyncMark;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.StoredVotes;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateInspector;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -158,12 +158,12 @@ class ReplicaVerifierTest {
   @Test
   void theVotesKnowWhatWasSynced() throws IOException {
     Path raft = data.resolve("raft");
-    try (VotesJournal votes = VotesJournal.open(disk, raft, 1)) {
-      votes.saveMarks(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(10, 1, 0)));
+    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
+      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(10, 1, 0)));
     }
     assertThat(verify().problems()).isEmpty();
-    try (VotesJournal votes = VotesJournal.open(disk, raft, 1)) {
-      votes.saveMarks(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(12, 1, 0)));
+    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
+      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(12, 1, 0)));
     }
     finds(
         Severity.DAMAGE, "the votes files say that entry 12 was synced, but the log ends with 10");
@@ -172,16 +172,16 @@ class ReplicaVerifierTest {
   @Test
   void votesFilesAreComparedAndLookedAtAgainWhileTheyDiffer() throws IOException {
     Path raft = data.resolve("raft");
-    Path b = raft.resolve(VotesJournal.FILE_B);
+    Path b = raft.resolve(HardStateStore.FILE_B);
     byte[] before = Files.readAllBytes(b);
-    try (VotesJournal votes = VotesJournal.open(disk, raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
       votes.saveVote("g", 3, "b1:0:0");
     }
     byte[] after = Files.readAllBytes(b);
-    assertThat(StoredVotes.verify(disk, raft, Patience.NONE).problems()).isEmpty();
+    assertThat(HardStateInspector.verify(disk, raft, Patience.NONE).problems()).isEmpty();
 
     Files.write(b, before);
-    StoredVotes.Report report = StoredVotes.verify(disk, raft, Patience.NONE);
+    HardStateInspector.Report report = HardStateInspector.verify(disk, raft, Patience.NONE);
     assertThat(report.problems())
         .singleElement()
         .satisfies(
@@ -190,10 +190,10 @@ class ReplicaVerifierTest {
               assertThat(problem.text())
                   .startsWith("it has 0 records up to number 0, votes.a has 1");
             });
-    assertThat(report.better().latest().get("g").getTerm()).isEqualTo(3);
+    assertThat(report.preferred().latest().get("g").getTerm()).isEqualTo(3);
 
     report =
-        StoredVotes.verify(
+        HardStateInspector.verify(
             disk,
             raft,
             attempt -> {
@@ -206,7 +206,7 @@ class ReplicaVerifierTest {
     newer[5] = 2;
     ByteBuffer.wrap(newer).putShort(6, (short) Crc32c.of(newer, 0, 6));
     Files.write(b, newer);
-    assertThat(StoredVotes.verify(disk, raft, Patience.NONE).problems())
+    assertThat(HardStateInspector.verify(disk, raft, Patience.NONE).problems())
         .containsExactly(
             new LogProblem(
                 Severity.NEWER_FORMAT, b, "format version 2, this version knows up to 1"));

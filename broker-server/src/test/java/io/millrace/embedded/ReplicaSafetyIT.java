@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.DataDirectory;
 import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.Producer;
@@ -272,11 +272,11 @@ class ReplicaSafetyIT {
 
   private void loseVotes(int broker) throws IOException {
     Path lost = partitionDirectory(broker);
-    try (VotesJournal votes =
-        VotesJournal.open(
+    try (HardStateStore votes =
+        HardStateStore.open(
             new DirectDisk(), cluster.dataDirectory(broker).resolve("raft"), broker)) {
       String group = "t-" + lost.getFileName();
-      assertThat(votes.knows(group)).isTrue();
+      assertThat(votes.contains(group)).isTrue();
       votes.remove(group);
     }
   }

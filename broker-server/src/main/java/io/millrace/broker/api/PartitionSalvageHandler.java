@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.raft.refill.Refills;
-import io.millrace.broker.raft.refill.SalvagePlan;
+import io.millrace.broker.replica.repair.Refills;
+import io.millrace.broker.replica.repair.SalvagePlan;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;

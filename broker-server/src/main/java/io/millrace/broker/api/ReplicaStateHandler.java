@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.raft.refill.ReplicaSource;
+import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;

@@ -179,7 +179,7 @@ public final class Partition implements ReplicaStateMachine {
 
   /** What was to be read is damaged here: another replica has to serve it, and to mend this one. */
   void damaged(LogDamagedException damage) {
-    raft.damaged(damage);
+    raft.reportCorruption(damage);
   }
 
   /** Why this replica answers no reader; null = it does. */
@@ -333,7 +333,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   @Override
-  public boolean mayBeginAt(long offset) {
+  public boolean isValidLogStart(long offset) {
     return offset <= logStart;
   }
 
@@ -389,7 +389,7 @@ public final class Partition implements ReplicaStateMachine {
   public boolean waitsForRoom() {
     return leadingTerm != 0
         && sequencer.inFlightEntries() > 0
-        && !raft.votersWithoutRoom().isEmpty();
+        && !raft.votersLowOnSpace().isEmpty();
   }
 
   /** Tells all replicas that the log begins where this one's does, if it leads. */

@@ -89,7 +89,7 @@ final class Sequencer {
     this.producers = producers;
     this.logClock = new LogClock(settings.producerExpiryMillis());
     this.inFlight =
-        new InFlight(id, settings, environment.appendBudget(), limit, raft::votersWithoutRoom);
+        new InFlight(id, settings, environment.appendBudget(), limit, raft::votersLowOnSpace);
   }
 
   // ------------------------------------------------------------------------------------- produce

@@ -6,7 +6,7 @@ import io.millrace.broker.log.DiskWaits;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.GroupConfigurations;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.io.IOException;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -26,10 +26,10 @@ final class Checkpointer {
 
   private static final Logger LOG = LoggerFactory.getLogger(Checkpointer.class);
 
-  private final String group;
+  private final String name;
   private final PartitionLog log;
   private final CheckpointStore store;
-  private final GroupConfigurations configurations;
+  private final ConfigurationHistory configurations;
   private final RaftSettings settings;
   private final DiskSpace diskSpace;
   private final Supplier<ByteString> image;
@@ -41,17 +41,17 @@ final class Checkpointer {
   private boolean stopped;
 
   Checkpointer(
-      String group,
+      String name,
       PartitionLog log,
       CheckpointStore store,
-      GroupConfigurations configurations,
+      ConfigurationHistory configurations,
       RaftSettings settings,
       long restoredIndex,
       DiskSpace diskSpace,
       Supplier<ByteString> image,
       LongSupplier clockMillis,
       Consumer<Exception> onFailure) {
-    this.group = group;
+    this.name = name;
     this.log = log;
     this.store = store;
     this.configurations = configurations;
@@ -78,7 +78,7 @@ final class Checkpointer {
    *
    * @return false if no such checkpoint can be written now
    */
-  boolean reach(long index, long appliedIndex, long appliedTerm) {
+  boolean ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
     if (store.newestIndex() < index) {
       // Write even on a full disk: the checkpoint allows segments to be deleted.
       writeNow(appliedIndex, appliedTerm);
@@ -122,7 +122,7 @@ final class Checkpointer {
       lastIndex = index;
       lastMillis = clockMillis.getAsLong();
       bytesSince = 0;
-      LOG.debug("{}: wrote checkpoint at index {}", group, index);
+      LOG.debug("{}: wrote checkpoint at index {}", name, index);
     } catch (IOException | RuntimeException e) {
       stopped = true;
       onFailure.accept(e);

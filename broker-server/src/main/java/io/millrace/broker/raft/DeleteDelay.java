@@ -13,7 +13,7 @@ public record DeleteDelay(long millis, long maxWaitingBytes) {
    * Covers the gap between JRaft checking the log bounds and reading an entry. If a thread stalls
    * for longer, its read fails and the replica restarts without losing data.
    */
-  static final long LEAST_MILLIS = 100;
+  static final long MIN_MILLIS = 100;
 
   public DeleteDelay {
     if (millis < 0 || maxWaitingBytes < 0) {

@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  * <p>Threading: methods may be called from any thread and do not block. Work that takes node locks
  * runs on the scheduler, which this class owns.
  */
-final class FastElections implements AutoCloseable {
+public final class FastElections implements AutoCloseable {
 
   /** Long enough for an in-flight heartbeat from a live leader to arrive. */
   private static final int FIRST_TIMEOUT_MILLIS = 60;
@@ -42,7 +42,7 @@ final class FastElections implements AutoCloseable {
    * The rank delay doubles after each such interval without a leader. Otherwise candidates with
    * slow disks would keep deposing each other.
    */
-  private static final int PATIENCE_MILLIS = 1000;
+  private static final int BACKOFF_INTERVAL_MILLIS = 1000;
 
   /** A longer delay would be reset by the next doubling before any replica campaigned. */
   private static final int MAX_DOUBLINGS = 3;
@@ -50,11 +50,11 @@ final class FastElections implements AutoCloseable {
   /** Gives an existing leader time to contact a replica that has just started. */
   private static final int START_TIMEOUT_MILLIS = 300;
 
-  private static final int NOBODY = 0;
+  private static final int NO_BROKER = 0;
   private static final int CHECK_MILLIS = 100;
 
   /** After this time a group returns to its configured election timeout. */
-  private static final int GIVE_UP_MILLIS = 8000;
+  private static final int MAX_DURATION_MILLIS = 8000;
 
   private static final Logger LOG = LoggerFactory.getLogger(FastElections.class);
 
@@ -65,7 +65,7 @@ final class FastElections implements AutoCloseable {
    * @param settled whether a leader is known. The entry is kept because a late candidate can still
    *     depose that leader.
    */
-  private record Hurry(
+  private record Election(
       int deadBroker,
       long sinceNanos,
       int timeoutMillis,
@@ -73,8 +73,8 @@ final class FastElections implements AutoCloseable {
       int doublings,
       boolean settled) {
 
-    Hurry with(int newDoublings, boolean nowSettled) {
-      return new Hurry(deadBroker, sinceNanos, timeoutMillis, rank, newDoublings, nowSettled);
+    Election with(int newDoublings, boolean nowSettled) {
+      return new Election(deadBroker, sinceNanos, timeoutMillis, rank, newDoublings, nowSettled);
     }
 
     int firstTryMillis() {
@@ -86,34 +86,34 @@ final class FastElections implements AutoCloseable {
 
   private final Supplier<Collection<Replica>> replicas;
   private final ScheduledExecutorService scheduler;
-  private final Map<Replica, Hurry> hurried = new LinkedHashMap<>(); // Guarded by itself.
+  private final Map<Replica, Election> elections = new LinkedHashMap<>(); // Guarded by itself.
 
-  FastElections(Supplier<Collection<Replica>> replicas, ScheduledExecutorService scheduler) {
+  public FastElections(Supplier<Collection<Replica>> replicas, ScheduledExecutorService scheduler) {
     this.replicas = replicas;
     this.scheduler = scheduler;
   }
 
   /** Starts fast elections in the groups that the failed broker led, and in leaderless groups. */
-  void leaderDown(int brokerId) {
-    run(() -> hurry(brokerId, FIRST_TIMEOUT_MILLIS));
+  public void brokerDown(int brokerId) {
+    run(() -> expedite(brokerId, FIRST_TIMEOUT_MILLIS));
   }
 
   /** Starts fast elections in leaderless groups, which may have a quorum again. */
-  void leaderUp(int brokerId) {
+  public void brokerUp(int brokerId) {
     run(
         () -> {
           settle(brokerId);
-          hurry(NOBODY, START_TIMEOUT_MILLIS);
+          expedite(NO_BROKER, START_TIMEOUT_MILLIS);
         });
   }
 
   /** Lets a newly started voter campaign early if no leader contacts it. */
-  void started(Replica replica) {
+  public void started(Replica replica) {
     run(
         () ->
-            hurry(
+            expedite(
                 replica.members().isVoter() ? List.of(replica) : List.of(),
-                NOBODY,
+                NO_BROKER,
                 START_TIMEOUT_MILLIS));
   }
 
@@ -125,13 +125,13 @@ final class FastElections implements AutoCloseable {
     }
   }
 
-  private void hurry(int deadBroker, int firstTimeoutMillis) {
+  private void expedite(int deadBroker, int firstTimeoutMillis) {
     List<Replica> affected = new ArrayList<>();
     for (Replica replica : replicas.get()) {
       if (!replica.members().isVoter()) {
         continue;
       }
-      if (replica.isLeaderless() || (deadBroker != NOBODY && replica.leader() == deadBroker)) {
+      if (replica.isLeaderless() || (deadBroker != NO_BROKER && replica.leader() == deadBroker)) {
         affected.add(replica);
       }
     }
@@ -140,22 +140,24 @@ final class FastElections implements AutoCloseable {
     if (!affected.isEmpty()) {
       LOG.info("Starting fast elections in {} leaderless Raft groups", affected.size());
     }
-    hurry(affected, deadBroker, firstTimeoutMillis);
+    expedite(affected, deadBroker, firstTimeoutMillis);
   }
 
-  private void hurry(List<Replica> affected, int deadBroker, int firstTimeoutMillis) {
+  private void expedite(List<Replica> affected, int deadBroker, int firstTimeoutMillis) {
     long now = System.nanoTime();
-    synchronized (hurried) {
-      boolean checking = !hurried.isEmpty();
-      int waiting = (int) hurried.values().stream().filter(hurry -> !hurry.settled()).count();
+    synchronized (elections) {
+      boolean checking = !elections.isEmpty();
+      int waiting =
+          (int) elections.values().stream().filter(election -> !election.settled()).count();
       int timeout = firstTimeoutMillis + waiting * MILLIS_PER_GROUP;
       for (Replica replica : affected) {
-        Hurry hurry = new Hurry(deadBroker, now, timeout, rank(replica, deadBroker), 0, false);
-        replica.hurryElection(timeout, hurry.firstTryMillis());
-        hurried.put(replica, hurry);
+        Election election =
+            new Election(deadBroker, now, timeout, rank(replica, deadBroker), 0, false);
+        replica.beginFastElection(timeout, election.firstTryMillis());
+        elections.put(replica, election);
         timeout += MILLIS_PER_GROUP;
       }
-      if (!checking && !hurried.isEmpty()) {
+      if (!checking && !elections.isEmpty()) {
         scheduler.schedule(this::check, CHECK_MILLIS, TimeUnit.MILLISECONDS);
       }
     }
@@ -173,65 +175,65 @@ final class FastElections implements AutoCloseable {
   }
 
   private void check() {
-    synchronized (hurried) {
+    synchronized (elections) {
       long now = System.nanoTime();
-      unhurry(
-          (replica, hurry) ->
-              now - hurry.sinceNanos() > TimeUnit.MILLISECONDS.toNanos(GIVE_UP_MILLIS));
-      hurried.replaceAll((replica, hurry) -> look(replica, hurry, now));
-      if (!hurried.isEmpty()) {
+      endWhere(
+          (replica, election) ->
+              now - election.sinceNanos() > TimeUnit.MILLISECONDS.toNanos(MAX_DURATION_MILLIS));
+      elections.replaceAll((replica, election) -> advance(replica, election, now));
+      if (!elections.isEmpty()) {
         scheduler.schedule(this::check, CHECK_MILLIS, TimeUnit.MILLISECONDS);
       }
     }
   }
 
-  private static Hurry look(Replica replica, Hurry hurry, long now) {
-    if (!isSettled(replica, hurry)) {
-      return morePatient(replica, hurry, now);
+  private static Election advance(Replica replica, Election election, long now) {
+    if (!isSettled(replica, election)) {
+      return backOff(replica, election, now);
     }
-    if (hurry.settled()) {
-      return hurry;
+    if (election.settled()) {
+      return election;
     }
-    replica.unhurryElection();
-    return hurry.with(hurry.doublings(), true);
+    replica.endFastElection();
+    return election.with(election.doublings(), true);
   }
 
-  private static Hurry morePatient(Replica replica, Hurry hurry, long now) {
+  private static Election backOff(Replica replica, Election election, long now) {
     // Measure from this group's own timeout, so that retries stay staggered.
     long sinceTurn =
-        TimeUnit.NANOSECONDS.toMillis(now - hurry.sinceNanos()) - hurry.timeoutMillis();
-    int doublings = (int) Math.min(MAX_DOUBLINGS, Math.max(0, sinceTurn) / PATIENCE_MILLIS);
-    if (doublings == hurry.doublings() && !hurry.settled()) {
-      return hurry;
+        TimeUnit.NANOSECONDS.toMillis(now - election.sinceNanos()) - election.timeoutMillis();
+    int doublings = (int) Math.min(MAX_DOUBLINGS, Math.max(0, sinceTurn) / BACKOFF_INTERVAL_MILLIS);
+    if (doublings == election.doublings() && !election.settled()) {
+      return election;
     }
-    Hurry patient = hurry.with(doublings, false);
-    replica.hurryElection(hurry.timeoutMillis(), patient.firstTryMillis());
-    return patient;
+    Election backedOff = election.with(doublings, false);
+    replica.beginFastElection(election.timeoutMillis(), backedOff.firstTryMillis());
+    return backedOff;
   }
 
-  private static boolean isSettled(Replica replica, Hurry hurry) {
+  private static boolean isSettled(Replica replica, Election election) {
     int leader = replica.leader();
-    return (leader != NOBODY && leader != hurry.deadBroker())
+    return (leader != NO_BROKER && leader != election.deadBroker())
         // A short election timeout also shortens the lease, so a leader must not keep it.
         || replica.isLeader();
   }
 
   private void settle(int brokerId) {
-    synchronized (hurried) {
-      unhurry((replica, hurry) -> hurry.deadBroker() == brokerId);
+    synchronized (elections) {
+      endWhere((replica, election) -> election.deadBroker() == brokerId);
     }
   }
 
-  private void unhurry(BiPredicate<Replica, Hurry> which) {
-    hurried
+  private void endWhere(BiPredicate<Replica, Election> condition) {
+    elections
         .entrySet()
         .removeIf(
             entry -> {
-              boolean over = which.test(entry.getKey(), entry.getValue());
-              if (over && !entry.getValue().settled()) {
-                entry.getKey().unhurryElection();
+              boolean ended = condition.test(entry.getKey(), entry.getValue());
+              if (ended && !entry.getValue().settled()) {
+                entry.getKey().endFastElection();
               }
-              return over;
+              return ended;
             });
   }
 

@@ -15,7 +15,7 @@ final class NodeOptionsFactory {
   static final int MAX_ELECTION_DELAY_MILLIS = 300;
 
   /** The random delay during a fast election, where ranks already prevent split votes. */
-  static final int HURRIED_ELECTION_DELAY_MILLIS = 20;
+  static final int FAST_ELECTION_DELAY_MILLIS = 20;
 
   /**
    * Heartbeats per election timeout. Four suffice because the failure detector normally reacts
@@ -77,7 +77,7 @@ final class NodeOptionsFactory {
     raft.setFileCheckHole(false);
     raft.setMaxEntriesSize(256);
     // A request may exceed this by one batch. ReplicationWindow lowers it at run time.
-    raft.setMaxBodySize(CatchUpMemory.MOST_BODY_BYTES);
+    raft.setMaxBodySize(ReplicationWindow.MAX_BODY_BYTES);
     // Lets appends queued during one fsync share the next. The default of 256 KiB is too small.
     raft.setMaxAppendBufferSize(8 * MIB);
     raft.setMaxElectionDelayMs(MAX_ELECTION_DELAY_MILLIS);
@@ -91,7 +91,7 @@ final class NodeOptionsFactory {
     raft.setSyncMeta(true);
     raft.setOpenStatistics(false);
     raft.setReplicatorPipeline(true);
-    raft.setMaxReplicatorInflightMsgs(CatchUpMemory.MOST_MESSAGES);
+    raft.setMaxReplicatorInflightMsgs(ReplicationWindow.MAX_MESSAGES);
     // Partition limits in-flight entries to half of this size.
     raft.setDisruptorBufferSize(1024);
     // Unused by the patched ring buffer.

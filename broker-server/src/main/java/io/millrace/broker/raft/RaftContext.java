@@ -2,7 +2,7 @@ package io.millrace.broker.raft;
 
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.PeerNetwork;
 import io.millrace.broker.raft.transport.PeerRequests;
 
@@ -15,9 +15,9 @@ import io.millrace.broker.raft.transport.PeerRequests;
 public record RaftContext(
     int brokerId,
     Disk disk,
-    VotesJournal votes,
+    HardStateStore hardState,
     PeerNetwork network,
     PeerRequests requests,
     RaftSettings settings,
     DiskSpace diskSpace,
-    boolean bootChanged) {}
+    boolean rebooted) {}

@@ -49,10 +49,10 @@ public interface RaftGroup {
    * Returns the remote voters that are low on disk space if they prevent a majority from storing
    * records, or else an empty list.
    */
-  List<Integer> votersWithoutRoom();
+  List<Integer> votersLowOnSpace();
 
   /** Reports log corruption. The replica stops and is repaired from its peers. */
-  void damaged(LogDamagedException damage);
+  void reportCorruption(LogDamagedException corruption);
 
   /**
    * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership

@@ -13,16 +13,16 @@ import io.millrace.broker.log.SyncMark;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.refill.ReplicaSource;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.GroupConfigurations;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.HardStateMetaStorage;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
-import io.millrace.broker.raft.storage.VotesMetaStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
+import io.millrace.broker.replica.repair.ReplicaSource;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -46,27 +46,27 @@ public final class Replica implements RaftGroup {
   private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
 
   /** A disk operation that takes longer than this counts as hung. */
-  private static final long HANGS_NANOS = TimeUnit.SECONDS.toNanos(5);
+  private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   /** Why a replica must stop. */
-  record Failure(String reason, Exception cause) {}
+  public record Failure(String reason, Exception cause) {}
 
   private final RaftContext context;
   private final ReplicaSpec spec;
   private final PartitionLog log;
   private final Consumer<Failure> onFailure;
   private final AtomicBoolean failed = new AtomicBoolean();
-  private final GroupConfigurations configurations = new GroupConfigurations();
-  private final VotesMetaStorage votes;
+  private final ConfigurationHistory configurations = new ConfigurationHistory();
+  private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
   private final StateMachineFactory factory;
   private final long lastIndexAtStart;
   private ReplicaStateMachine stateMachine;
   private StateMachineBridge bridge;
-  private PrefixRelease release;
+  private PrefixTruncator truncator;
   private volatile int leader;
-  private volatile long leadsInTerm;
+  private volatile long leaderTerm;
 
   private Replica(
       RaftContext context,
@@ -80,10 +80,10 @@ public final class Replica implements RaftGroup {
     this.factory = factory;
     this.lastIndexAtStart = log.lastIndex();
     this.onFailure = onFailure;
-    this.votes = new VotesMetaStorage(context.votes(), spec.groupId());
+    this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
     this.node = new NodeImpl(spec.groupId(), spec.self());
     this.members =
-        new ReplicaMembers(spec, node, votes::getTerm, configurations, context.network());
+        new ReplicaMembers(spec, node, metaStorage::getTerm, configurations, context.network());
   }
 
   /**
@@ -97,7 +97,7 @@ public final class Replica implements RaftGroup {
    * @throws ReplicaNotStartedException with the reason; a damaged replica is marked NO_VOTE durably
    *     before this throws
    */
-  static Replica start(
+  public static Replica start(
       RaftContext context,
       ReplicaSpec spec,
       StateMachineFactory factory,
@@ -109,7 +109,7 @@ public final class Replica implements RaftGroup {
         ReplicaFiles.open(
             context,
             spec,
-            new ReplicaLogListener(context.votes(), spec.groupId(), factory),
+            new ReplicaLogListener(context.hardState(), spec.groupId(), factory),
             failedAbove,
             tailMayBeLost);
     boolean started = false;
@@ -152,10 +152,10 @@ public final class Replica implements RaftGroup {
             () -> stateMachine.logWritten(log.lastIndex()),
             this::storageFailed);
     CheckpointSnapshotStorage snapshots = new CheckpointSnapshotStorage(checkpoint);
-    release =
-        new PrefixRelease(
+    truncator =
+        new PrefixTruncator(
             spec.name(), log, storage, snapshots, checkpoints, checkpointer, configurations);
-    bridge.releaseWith(release);
+    bridge.releaseWith(truncator);
     try {
       storage.load();
       if (checkpoint != null) {
@@ -164,7 +164,7 @@ public final class Replica implements RaftGroup {
     } catch (IOException | RuntimeException e) {
       factory.ended(stateMachine);
       throw e instanceof LogDamagedException
-          ? new ReplicaFiles.Opening(context.disk(), context.votes(), spec, context.bootChanged())
+          ? new ReplicaFiles.Opening(context.disk(), context.hardState(), spec, context.rebooted())
               .damaged((LogDamagedException) e)
           : new ReplicaNotStartedException("cannot be restored: " + e.getMessage(), true, e);
     }
@@ -192,12 +192,13 @@ public final class Replica implements RaftGroup {
   private GroupNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
     GroupNodeOptions options =
         new GroupNodeOptions(
-            spec.groupId(), context.network(), members::receivers, members::replicateWith);
+            spec.groupId(), context.network(), members::receivers, members::setReplicators);
     NodeOptionsFactory.apply(options, context.settings());
-    options.setServiceFactory(new ReplicaStorages(storage, snapshots, votes));
+    options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.
-    options.setInitialConf(spec.founds() ? new Configuration(spec.members()) : new Configuration());
+    options.setInitialConf(
+        spec.isInitialVoter() ? new Configuration(spec.initialVoters()) : new Configuration());
     // JRaft requires non-blank URIs, although the service factory ignores them.
     options.setLogUri("segments");
     options.setRaftMetaUri("votes");
@@ -218,12 +219,12 @@ public final class Replica implements RaftGroup {
 
     @Override
     public long newestTermAt(long index) {
-      return LogOfNode.of(node).getTerm(index);
+      return NodeLogManager.of(node).getTerm(index);
     }
 
     @Override
     public long currentTerm() {
-      return votes.getTerm();
+      return metaStorage.getTerm();
     }
   }
 
@@ -236,7 +237,7 @@ public final class Replica implements RaftGroup {
 
     @Override
     public long currentTerm() {
-      return votes.getTerm();
+      return metaStorage.getTerm();
     }
 
     @Override
@@ -247,18 +248,18 @@ public final class Replica implements RaftGroup {
   }
 
   @Override
-  public void damaged(LogDamagedException damage) {
-    storageFailed(damage);
+  public void reportCorruption(LogDamagedException corruption) {
+    storageFailed(corruption);
   }
 
-  void storageFailed(Exception cause) {
+  public void storageFailed(Exception cause) {
     String reason =
         cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();
-    if (cause instanceof LogDamagedException damage) {
+    if (cause instanceof LogDamagedException corruption) {
       String why = "damaged log: " + reason;
       fail(
           new Failure(why, cause),
-          () -> context.votes().saveDamage(spec.groupId(), damage.firstIndex(), why));
+          () -> context.hardState().saveCorruption(spec.groupId(), corruption.firstIndex(), why));
     } else {
       fail(new Failure(reason, cause), () -> {});
     }
@@ -276,7 +277,7 @@ public final class Replica implements RaftGroup {
   private void stopWith(String reason, StoredHealth health) {
     fail(
         new Failure(reason, null),
-        () -> context.votes().saveHealth(spec.groupId(), health, reason));
+        () -> context.hardState().saveHealth(spec.groupId(), health, reason));
   }
 
   private interface HealthChange {
@@ -298,7 +299,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
-  public void giveWay(String reason) {
+  public void stepDownAndRestart(String reason) {
     fail(new Failure(reason, null), () -> {});
   }
 
@@ -308,9 +309,11 @@ public final class Replica implements RaftGroup {
    * @param onProgress called on any thread when another call can make progress
    * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
    */
-  public long releaseBelow(long logStart, DeleteDelay delay, Runnable again) throws IOException {
+  public long deleteBelow(long logStartOffset, DeleteDelay delay, Runnable onProgress)
+      throws IOException {
     // Until a record has expired, also keep segments that contain only control batches.
-    return release(logStart, logStart == 0 ? 0 : Long.MAX_VALUE, delay, again);
+    return truncatePrefix(
+        logStartOffset, logStartOffset == 0 ? 0 : Long.MAX_VALUE, delay, onProgress);
   }
 
   /**
@@ -318,15 +321,17 @@ public final class Replica implements RaftGroup {
    *
    * @param newestBytes how much of the log to keep for lagging followers
    */
-  public void releaseAllBut(long newestBytes, DeleteDelay delay, Runnable again)
+  public void retainNewest(long newestBytes, DeleteDelay delay, Runnable onProgress)
       throws IOException {
-    release(0, log.prefix().lastIndexBefore(newestBytes), delay, again);
+    truncatePrefix(0, log.prefix().lastIndexBefore(newestBytes), delay, onProgress);
   }
 
-  private long release(long logStart, long lastToGo, DeleteDelay delay, Runnable again)
+  private long truncatePrefix(
+      long logStartOffset, long maxIndexToDrop, DeleteDelay delay, Runnable onProgress)
       throws IOException {
     try {
-      return release.pass(node, logStart, lastToGo, jraftAppliedIndex(), delay, again);
+      return truncator.advance(
+          node, logStartOffset, maxIndexToDrop, jraftAppliedIndex(), delay, onProgress);
     } catch (LogFailedException | LogDamagedException e) {
       storageFailed(e);
       throw e;
@@ -340,20 +345,20 @@ public final class Replica implements RaftGroup {
    * @return false if an operator has accepted their loss and the replicated log start offset must
    *     still be advanced
    */
-  public boolean checkBegin() throws IOException {
-    return jraftAppliedIndex() < lastIndexAtStart || compareBegin();
+  public boolean verifyLogStart() throws IOException {
+    return jraftAppliedIndex() < lastIndexAtStart || compareLogStart();
   }
 
-  private boolean compareBegin() throws IOException {
+  private boolean compareLogStart() throws IOException {
     long offset = log.logStart(); // Read first: the state advances before the log.
     long first = log.firstIndex();
-    if (stateMachine.mayBeginAt(offset)) {
+    if (stateMachine.isValidLogStart(offset)) {
       return true;
     }
     if (LogSalvage.isBeginGivenUp(context.disk(), spec.directory(), first)) {
       return false;
     }
-    damaged(
+    reportCorruption(
         new LogDamagedException(
             spec.directory(),
             first - 1,
@@ -372,11 +377,11 @@ public final class Replica implements RaftGroup {
   }
 
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
-  void stop() {
+  public void stop() {
     context.requests().remove(spec.groupId());
     node.shutdown();
     joinNode();
-    release.stop();
+    truncator.stop();
     ReplicaFiles.closeQuietly(log);
     factory.ended(stateMachine);
   }
@@ -398,7 +403,7 @@ public final class Replica implements RaftGroup {
     return spec.self();
   }
 
-  void leaderIs(int brokerId) {
+  void setLeader(int brokerId) {
     leader = brokerId;
   }
 
@@ -407,24 +412,24 @@ public final class Replica implements RaftGroup {
    *
    * @return false if the replica has failed and must not serve as leader
    */
-  boolean startsToLead(long term) {
+  boolean onLeaderStart(long term) {
     try {
-      compareBegin();
+      compareLogStart();
     } catch (IOException e) {
       storageFailed(e);
     }
-    leadsInTerm = failed.get() ? 0 : term;
-    return leadsInTerm != 0;
+    leaderTerm = failed.get() ? 0 : term;
+    return leaderTerm != 0;
   }
 
-  void leadsNoMore() {
-    leadsInTerm = 0;
+  void onLeaderStop() {
+    leaderTerm = 0;
   }
 
   /** What other brokers may copy. Any thread. */
-  ReplicaSource.Source asSource() {
+  public ReplicaSource.Source asSource() {
     // Not one that was replaced without knowing it yet.
-    long leads = leadsInTerm != 0 && hasQuorumContact() ? leadsInTerm : 0;
+    long leads = leaderTerm != 0 && hasQuorumContact() ? leaderTerm : 0;
     ConfigurationAt newest = configurations.newest();
     return new ReplicaSource.Source(
         spec.self().toString(),
@@ -434,7 +439,7 @@ public final class Replica implements RaftGroup {
         log,
         true,
         true,
-        votes.getTerm(),
+        metaStorage.getTerm(),
         leads,
         leads == 0 ? log.lastIndex() : node.getLastLogIndex(),
         this::storageFailed);
@@ -447,19 +452,19 @@ public final class Replica implements RaftGroup {
 
   @Override
   public long term() {
-    return votes.getTerm();
+    return metaStorage.getTerm();
   }
 
   @Override
   public int leader() {
-    int told = leader;
+    int announced = leader;
     // The state machine thread updates the field and may be blocked on the disk.
-    return told == brokerId() && !isLeader() ? 0 : told;
+    return announced == brokerId() && !isLeader() ? 0 : announced;
   }
 
   @Override
   public boolean hasQuorumContact() {
-    return members.majorityConfirms(leadsInTerm);
+    return members.hasQuorumContact(leaderTerm);
   }
 
   @Override
@@ -483,13 +488,13 @@ public final class Replica implements RaftGroup {
    * Returns whether the broker has a live voter that is nearly caught up. A transfer to a lagging
    * voter would leave the group unavailable while it catches up.
    */
-  public boolean couldHandOverTo(int brokerId) {
-    return members.isCloseBehind(brokerId, appliedIndex());
+  public boolean canTransferTo(int brokerId) {
+    return members.isCaughtUp(brokerId, appliedIndex());
   }
 
   @Override
   public boolean transferLeadership(int toBrokerId) {
-    return couldHandOverTo(toBrokerId) && members.transferLeadership(toBrokerId);
+    return canTransferTo(toBrokerId) && members.transferLeadership(toBrokerId);
   }
 
   public ReplicaMembers members() {
@@ -498,7 +503,7 @@ public final class Replica implements RaftGroup {
 
   /** Returns the group's configuration, or null if this replica is not the leader. */
   public GroupMembers groupMembers() {
-    return members.seenByLeader(leadsInTerm, jraftAppliedIndex());
+    return members.leaderView(leaderTerm, jraftAppliedIndex());
   }
 
   /**
@@ -506,7 +511,7 @@ public final class Replica implements RaftGroup {
    */
   public void becomeOnlyMember() {
     if (!isLeader() && !failed.get()) {
-      members.becomeOnly();
+      members.becomeOnlyMember();
     }
   }
 
@@ -516,8 +521,8 @@ public final class Replica implements RaftGroup {
   }
 
   @Override
-  public List<Integer> votersWithoutRoom() {
-    return members.votersWithoutRoom();
+  public List<Integer> votersLowOnSpace() {
+    return members.votersLowOnSpace();
   }
 
   /**
@@ -526,8 +531,8 @@ public final class Replica implements RaftGroup {
    * @param timeoutMillis time without leader contact after which this replica grants pre-votes
    * @param firstTryMillis interval at which this replica requests pre-votes itself
    */
-  void hurryElection(int timeoutMillis, int firstTryMillis) {
-    node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.HURRIED_ELECTION_DELAY_MILLIS);
+  void beginFastElection(int timeoutMillis, int firstTryMillis) {
+    node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.FAST_ELECTION_DELAY_MILLIS);
     node.resetElectionTimeoutMs(firstTryMillis);
     // JRaft uses one setting for both, so overwrite it after arming the timer. Taking the node lock
     // in isLeader publishes the write.
@@ -535,20 +540,20 @@ public final class Replica implements RaftGroup {
     node.isLeader(true);
   }
 
-  void unhurryElection() {
+  void endFastElection() {
     node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.MAX_ELECTION_DELAY_MILLIS);
     node.resetElectionTimeoutMs(context.settings().electionTimeoutMillis());
   }
 
   /** Changes the replication limits, which JRaft reads for every request. */
-  void limitCatchUp(CatchUpMemory memory) {
-    node.getRaftOptions().setMaxReplicatorInflightMsgs(memory.messages());
-    node.getRaftOptions().setMaxBodySize(memory.bodyBytes());
+  public void setReplicationWindow(ReplicationWindow window) {
+    node.getRaftOptions().setMaxReplicatorInflightMsgs(window.messages());
+    node.getRaftOptions().setMaxBodySize(window.bodyBytes());
   }
 
   /** Returns whether a disk operation of this replica has been blocked for several seconds. */
-  boolean isHanging() {
-    return log.waits().longestNanos() > HANGS_NANOS;
+  public boolean isDiskHung() {
+    return log.waits().longestNanos() > DISK_HUNG_NANOS;
   }
 
   boolean isLeaderless() {
@@ -564,7 +569,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Decodes the log time of a TIME batch, in epoch milliseconds. */
-  long logTimeOf(ByteBuffer timeBatch) {
+  public long logTimeOf(ByteBuffer timeBatch) {
     return factory.logTimeOf(timeBatch);
   }
 

@@ -12,8 +12,8 @@ import io.millrace.broker.log.SyncMark;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.GroupState;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  *
  * @param checkpoint what the state machine starts from, null = from the log's first entry
  */
-record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint checkpoint) {
+public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint checkpoint) {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaFiles.class);
 
@@ -47,19 +47,19 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
       SyncMark failedAbove,
       boolean tailMayBeLost)
       throws ReplicaNotStartedException {
-    return new Opening(context.disk(), context.votes(), spec, context.bootChanged())
+    return new Opening(context.disk(), context.hardState(), spec, context.rebooted())
         .open(listener, failedAbove, tailMayBeLost);
   }
 
   /**
    * @param bootChanged see {@link RaftContext}
    */
-  record Opening(Disk disk, VotesJournal votes, ReplicaSpec spec, boolean bootChanged) {
+  public record Opening(Disk disk, HardStateStore votes, ReplicaSpec spec, boolean bootChanged) {
 
-    ReplicaFiles open(LogListener listener, SyncMark failedNow, boolean tailMayBeLost)
+    public ReplicaFiles open(LogListener listener, SyncMark failedNow, boolean tailMayBeLost)
         throws ReplicaNotStartedException {
-      GroupState state = votes.state(spec.groupId());
-      boolean startedBefore = votes.knows(spec.groupId());
+      HardState state = votes.state(spec.groupId());
+      boolean startedBefore = votes.contains(spec.groupId());
       boolean always = spec.logConfig().fsync() == FsyncPolicy.ALWAYS;
       if (state.health() == StoredHealth.STORED_DAMAGED && tailMayBeLost && !always) {
         throw mustNotVote(state.reason() + "; then the machine went down");
@@ -67,7 +67,7 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
       if (state.health() != StoredHealth.STORED_OK) {
         throw new ReplicaNotStartedException(state.reason(), false, null);
       }
-      if (!startedBefore && !spec.founds()) {
+      if (!startedBefore && !spec.isInitialVoter()) {
         throw new ReplicaNotStartedException(
             "it joined " + spec.name() + " later, and nothing is known of its votes", false, null);
       }
@@ -94,7 +94,8 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
                 spec.directory(),
                 spec.identity(),
                 spec.logConfig(),
-                new RecoveryHint(checkpointIndex, state.mark(), bootChanged || failedAbove != null),
+                new RecoveryHint(
+                    checkpointIndex, state.recoveryPoint(), bootChanged || failedAbove != null),
                 listener);
       } catch (LogDamagedException e) {
         throw damaged(e);
@@ -109,7 +110,7 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
       boolean usable = false;
       try {
         if (!startedBefore) {
-          if (log.lastIndex() > 0 && spec.members().size() > 1) {
+          if (log.lastIndex() > 0 && spec.initialVoters().size() > 1) {
             throw new ReplicaNotStartedException(
                 "it has entries, and nothing is known of its votes: stop the broker, move "
                     + spec.directory()
@@ -202,7 +203,7 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
     private Checkpoint choose(CheckpointStore checkpoints, PartitionLog log)
         throws ReplicaNotStartedException {
       checkpoints
-          .damaged()
+          .corruptFiles()
           .forEach(d -> LOG.warn("{}: {} is not used: {}", spec.name(), d.file(), d.reason()));
       if (checkpoints.checkpoints().isEmpty()) {
         if (log.firstIndex() > 1) {
@@ -234,7 +235,7 @@ record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkpoint ch
     ReplicaNotStartedException damaged(LogDamagedException damage) {
       String reason = "damaged log: " + damage.getMessage();
       return refuse(
-          reason, damage, () -> votes.saveDamage(spec.groupId(), damage.firstIndex(), reason));
+          reason, damage, () -> votes.saveCorruption(spec.groupId(), damage.firstIndex(), reason));
     }
 
     private ReplicaNotStartedException mustNotVote(String reason) {

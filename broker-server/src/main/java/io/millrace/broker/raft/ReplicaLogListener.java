@@ -2,7 +2,7 @@ package io.millrace.broker.raft;
 
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.SyncMark;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Map;
@@ -13,16 +13,16 @@ import org.slf4j.LoggerFactory;
  * Connects a replica's log to the hard state store and the state machine factory. Callbacks run on
  * the log's writer thread.
  */
-final class ReplicaLogListener implements LogListener {
+public final class ReplicaLogListener implements LogListener {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLogListener.class);
 
-  private final VotesJournal votes;
+  private final HardStateStore hardState;
   private final String groupId;
   private final StateMachineFactory factory;
 
-  ReplicaLogListener(VotesJournal votes, String groupId, StateMachineFactory factory) {
-    this.votes = votes;
+  public ReplicaLogListener(HardStateStore hardState, String groupId, StateMachineFactory factory) {
+    this.hardState = hardState;
     this.groupId = groupId;
     this.factory = factory;
   }
@@ -35,9 +35,9 @@ final class ReplicaLogListener implements LogListener {
 
   @Override
   public void lowerDurableMark(SyncMark mark) throws IOException {
-    SyncMark stored = votes.state(groupId).mark();
+    SyncMark stored = hardState.state(groupId).recoveryPoint();
     if (stored != null && stored.index() > mark.index()) {
-      votes.saveMarks(Map.of(groupId, mark));
+      hardState.saveRecoveryPoints(Map.of(groupId, mark));
     }
   }
 

@@ -9,7 +9,7 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.raft.message.ConfigurationAt;
-import io.millrace.broker.raft.storage.GroupConfigurations;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.transport.PeerNetwork;
 import java.util.Collection;
 import java.util.Comparator;
@@ -43,7 +43,7 @@ public final class ReplicaMembers {
   private final ReplicaSpec spec;
   private final NodeImpl node;
   private final LongSupplier term;
-  private final GroupConfigurations configurations;
+  private final ConfigurationHistory configurations;
   private final PeerNetwork network;
   private volatile ReplicatorGroup replicators;
 
@@ -52,7 +52,7 @@ public final class ReplicaMembers {
       ReplicaSpec spec,
       NodeImpl node,
       LongSupplier term,
-      GroupConfigurations configurations,
+      ConfigurationHistory configurations,
       PeerNetwork network) {
     this.spec = spec;
     this.node = node;
@@ -63,7 +63,7 @@ public final class ReplicaMembers {
 
   private Collection<PeerId> voters() {
     Collection<PeerId> newest = configurations.newestPeers();
-    return newest.isEmpty() ? spec.members() : newest;
+    return newest.isEmpty() ? spec.initialVoters() : newest;
   }
 
   private Collection<PeerId> learners() {
@@ -97,7 +97,7 @@ public final class ReplicaMembers {
   }
 
   /** Supplies JRaft's per-follower state. Called before this replica can become leader. */
-  void replicateWith(ReplicatorGroup group) {
+  void setReplicators(ReplicatorGroup group) {
     replicators = group;
   }
 
@@ -108,9 +108,9 @@ public final class ReplicaMembers {
    * @param startedTerm the term in which the state machine became leader. If the node has been
    *     re-elected since, the state machine may lack entries committed in between.
    */
-  boolean majorityConfirms(long startedTerm) {
+  boolean hasQuorumContact(long startedTerm) {
     // During joint consensus, a majority of the new voters alone proves nothing.
-    if (!node.isLeader(false) || term.getAsLong() != startedTerm || configurations.isChanging()) {
+    if (!node.isLeader(false) || term.getAsLong() != startedTerm || configurations.isJoint()) {
       return false;
     }
     Collection<PeerId> voters = voters();
@@ -121,16 +121,16 @@ public final class ReplicaMembers {
     // A fast election does not wait for JRaft's lease to expire, so also require contact within the
     // failure detector's shorter timeout.
     return peer.equals(spec.self())
-        || answersNow(peer) && network.hasContact(PeerIds.brokerOf(peer));
+        || respondedWithinLease(peer) && network.hasContact(PeerIds.brokerOf(peer));
   }
 
-  private boolean answersNow(PeerId peer) {
+  private boolean respondedWithinLease(PeerId peer) {
     return Utils.monotonicMs() - replicators.getLastRpcSendTimestamp(peer)
         <= node.getOptions().getLeaderLeaseTimeoutMs();
   }
 
-  /** See {@link RaftGroup#votersWithoutRoom}. */
-  List<Integer> votersWithoutRoom() {
+  /** See {@link RaftGroup#votersLowOnSpace}. */
+  List<Integer> votersLowOnSpace() {
     Set<Integer> low = network.disks().low();
     if (low.isEmpty()) {
       return List.of();
@@ -138,11 +138,11 @@ public final class ReplicaMembers {
     List<Integer> voters = brokers();
     int self = PeerIds.brokerOf(spec.self());
     // Who is away stores nothing either.
-    long withRoom =
+    long writable =
         voters.stream()
             .filter(id -> !low.contains(id) && (id == self || network.hasContact(id)))
             .count();
-    return withRoom > voters.size() / 2
+    return writable > voters.size() / 2
         ? List.of()
         : voters.stream().filter(low::contains).toList();
   }
@@ -156,10 +156,10 @@ public final class ReplicaMembers {
   }
 
   /** See {@link Replica#canTransferTo}. */
-  boolean isCloseBehind(int brokerId, long appliedIndex) {
+  boolean isCaughtUp(int brokerId, long appliedIndex) {
     PeerId peer = voterOn(brokerId);
     return peer != null
-        && answersNow(peer)
+        && respondedWithinLease(peer)
         && appliedIndex - Replicator.getNextIndexUnsafe(replicators.getReplicator(peer))
             < MAX_LAG_ENTRIES;
   }
@@ -182,7 +182,7 @@ public final class ReplicaMembers {
   }
 
   /** Returns the configuration, or null if {@code term} is 0 (not the leader). */
-  GroupMembers seenByLeader(long term, long appliedIndex) {
+  GroupMembers leaderView(long term, long appliedIndex) {
     ConfigurationAt newest = configurations.newest();
     if (term == 0 || newest == null) {
       return null;
@@ -220,7 +220,7 @@ public final class ReplicaMembers {
    * Entries stored only on those members are lost. The change is durable only after this replica
    * becomes leader, so callers repeat it until then.
    */
-  void becomeOnly() {
+  void becomeOnlyMember() {
     Configuration alone = new Configuration(List.of(spec.self()));
     if (!alone.equals(node.getCurrentConf())) {
       skipTerms();

@@ -13,8 +13,8 @@ import java.util.List;
  * @param groupId of the group inside JRaft, unique over all clusters that share a JVM
  * @param directory of its log and checkpoints; must exist
  * @param self this replica
- * @param members the voters with which the group began. One of them may begin with an empty log and
- *     this configuration; any other replica joins, completed from a leader, and takes the
+ * @param initialVoters the voters with which the group began. One of them may begin with an empty
+ *     log and this configuration; any other replica joins, completed from a leader, and takes the
  *     configuration from its log
  */
 public record ReplicaSpec(
@@ -24,14 +24,14 @@ public record ReplicaSpec(
     LogIdentity identity,
     LogConfig logConfig,
     PeerId self,
-    List<PeerId> members) {
+    List<PeerId> initialVoters) {
 
   public ReplicaSpec {
-    members = List.copyOf(members);
+    initialVoters = List.copyOf(initialVoters);
   }
 
   /** True if the replica may begin with an empty log. */
-  boolean founds() {
-    return members.contains(self);
+  boolean isInitialVoter() {
+    return initialVoters.contains(self);
   }
 }

@@ -58,7 +58,7 @@ public interface ReplicaStateMachine {
    * Returns whether all records below the offset have been deleted on purpose. Called on any
    * thread, after the log has been replayed.
    */
-  default boolean mayBeginAt(long offset) {
+  default boolean isValidLogStart(long offset) {
     return true;
   }
 

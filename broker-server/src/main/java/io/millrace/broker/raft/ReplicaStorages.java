@@ -10,7 +10,7 @@ import com.alipay.sofa.jraft.storage.RaftMetaStorage;
 import com.alipay.sofa.jraft.storage.SnapshotStorage;
 
 /** Supplies a replica's storage implementations to its JRaft node. */
-record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorage votes)
+record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorage hardState)
     implements JRaftServiceFactory {
 
   @Override
@@ -25,7 +25,7 @@ record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorag
 
   @Override
   public RaftMetaStorage createRaftMetaStorage(String uri, RaftOptions options) {
-    return votes;
+    return hardState;
   }
 
   /** Required by JRaft but unused: entries are stored as record batches. */

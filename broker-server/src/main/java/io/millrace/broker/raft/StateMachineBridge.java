@@ -40,7 +40,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   private final ReplicaStateMachine stateMachine;
   private final Checkpointer checkpointer;
   private final Replica replica;
-  private volatile PrefixRelease release;
+  private volatile PrefixTruncator truncator;
   private volatile long appliedIndex;
   private long appliedTerm;
 
@@ -51,8 +51,8 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   /** Before the node starts. */
-  void releaseWith(PrefixRelease prefixRelease) {
-    release = prefixRelease;
+  void releaseWith(PrefixTruncator prefixRelease) {
+    truncator = prefixRelease;
   }
 
   /** Returns the index of the last applied data entry. */
@@ -95,7 +95,7 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public void onSnapshotSave(SnapshotWriter writer, Closure done) {
-    release.save(writer, done);
+    truncator.save(writer, done);
   }
 
   @Override
@@ -110,8 +110,8 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public void onLeaderStart(long term) {
-    if (replica.startsToLead(term)) {
-      replica.leaderIs(PeerIds.brokerOf(replica.self()));
+    if (replica.onLeaderStart(term)) {
+      replica.setLeader(PeerIds.brokerOf(replica.self()));
       stateMachine.leaderStarted(term);
     }
   }
@@ -119,21 +119,21 @@ final class StateMachineBridge extends StateMachineAdapter {
   @Override
   public void onLeaderStop(Status status) {
     boolean transfer = status.getRaftError() == RaftError.ETRANSFERLEADERSHIP;
-    replica.leaderIs(0);
-    replica.leadsNoMore();
+    replica.setLeader(0);
+    replica.onLeaderStop();
     stateMachine.leaderStopped(transfer);
   }
 
   @Override
   public void onStartFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
-    replica.leaderIs(leader);
+    replica.setLeader(leader);
     stateMachine.leaderChanged(leader, context.getTerm());
   }
 
   @Override
   public void onStopFollowing(LeaderChangeContext context) {
-    replica.leaderIs(0);
+    replica.setLeader(0);
     stateMachine.leaderChanged(0, context.getTerm());
   }
 

@@ -114,12 +114,12 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   }
 
   @Override
-  public List<Integer> votersWithoutRoom() {
+  public List<Integer> votersLowOnSpace() {
     return List.of();
   }
 
   @Override
-  public void damaged(LogDamagedException damage) {
+  public void reportCorruption(LogDamagedException damage) {
     throw new AssertionError(damage);
   }
 

@@ -139,12 +139,12 @@ final class FakeCluster {
     }
 
     @Override
-    public List<Integer> votersWithoutRoom() {
+    public List<Integer> votersLowOnSpace() {
       return List.of();
     }
 
     @Override
-    public void damaged(LogDamagedException damage) {
+    public void reportCorruption(LogDamagedException damage) {
       throw new AssertionError(damage);
     }
 

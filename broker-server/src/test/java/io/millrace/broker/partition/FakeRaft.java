@@ -117,7 +117,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   @Override
-  public void damaged(LogDamagedException damage) {
+  public void reportCorruption(LogDamagedException damage) {
     damages.add(damage);
   }
 
@@ -267,7 +267,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   @Override
-  public List<Integer> votersWithoutRoom() {
+  public List<Integer> votersLowOnSpace() {
     return withoutRoom;
   }
 

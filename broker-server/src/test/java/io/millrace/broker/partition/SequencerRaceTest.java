@@ -97,12 +97,12 @@ class SequencerRaceTest {
     }
 
     @Override
-    public List<Integer> votersWithoutRoom() {
+    public List<Integer> votersLowOnSpace() {
       return List.of();
     }
 
     @Override
-    public void damaged(LogDamagedException damage) {
+    public void reportCorruption(LogDamagedException damage) {
       throw new AssertionError(damage);
     }
 

@@ -14,7 +14,7 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.GroupConfigurations;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -47,7 +47,7 @@ class CheckpointerTest {
             "g",
             log,
             CheckpointStore.open(disk, DIRECTORY),
-            new GroupConfigurations(),
+            new ConfigurationHistory(),
             RaftSettings.defaults(),
             0,
             new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18)),

@@ -15,7 +15,7 @@ import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogIdentity;
-import io.millrace.broker.raft.storage.GroupConfigurations;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.util.List;
@@ -75,7 +75,7 @@ class ReplicaMembersTest {
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20),
             SELF,
             List.of(members));
-    return new ReplicaMembers(spec, node, () -> TERM, new GroupConfigurations(), null);
+    return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null);
   }
 
   /** Event loops make this call, and the lock is held during hard state fsyncs. */
@@ -83,46 +83,46 @@ class ReplicaMembersTest {
   void quorumCheckDoesNotTakeNodeLock() {
     node.lock();
     ReplicaMembers members = members(SELF);
-    assertThat(CompletableFuture.supplyAsync(() -> members.majorityConfirms(TERM)).join()).isTrue();
+    assertThat(CompletableFuture.supplyAsync(() -> members.hasQuorumContact(TERM)).join()).isTrue();
   }
 
   @Test
   void quorumCheckFailsForStaleLeaderTerm() {
-    assertThat(members(SELF).majorityConfirms(TERM - 2)).isFalse();
+    assertThat(members(SELF).hasQuorumContact(TERM - 2)).isFalse();
   }
 
-  private boolean isCloseBehind(long lastAnswerMillis, long lackedEntries) {
+  private boolean isCaughtUp(long lastResponseMillis, long lag) {
     ReplicatorOptions options = new ReplicatorOptions();
     options.setNode(node);
     options.setPeerId(OTHER);
     options.setLogManager(fake(LogManager.class, Map.of("getLastLogIndex", 1000L)));
     Replicator replicator = new Replicator(options, new RaftOptions());
     ReplicaMembers members = members(SELF, OTHER);
-    members.replicateWith(
+    members.setReplicators(
         fake(
             ReplicatorGroup.class,
             Map.of(
                 "getReplicator",
                 new ThreadId(replicator, replicator),
                 "getLastRpcSendTimestamp",
-                Utils.monotonicMs() - lastAnswerMillis)));
-    assertThat(members.isCloseBehind(3, 1000)).as("not a member").isFalse();
-    return members.isCloseBehind(2, 1000 + lackedEntries);
+                Utils.monotonicMs() - lastResponseMillis)));
+    assertThat(members.isCaughtUp(3, 1000)).as("not a member").isFalse();
+    return members.isCaughtUp(2, 1000 + lag);
   }
 
-  private static <T> T fake(Class<T> type, Map<String, Object> answers) {
+  private static <T> T fake(Class<T> type, Map<String, Object> results) {
     return type.cast(
         Proxy.newProxyInstance(
             type.getClassLoader(),
             new Class<?>[] {type},
-            (proxy, method, arguments) -> answers.get(method.getName())));
+            (proxy, method, arguments) -> results.get(method.getName())));
   }
 
   @Test
   void caughtUpRequiresRecentResponseAndSmallLag() {
-    assertThat(isCloseBehind(100, 0)).isTrue();
-    assertThat(isCloseBehind(100, ReplicaMembers.MAX_LAG_ENTRIES)).isTrue();
-    assertThat(isCloseBehind(100, ReplicaMembers.MAX_LAG_ENTRIES + 1)).isFalse();
-    assertThat(isCloseBehind(60_000, 0)).isFalse();
+    assertThat(isCaughtUp(100, 0)).isTrue();
+    assertThat(isCaughtUp(100, ReplicaMembers.MAX_LAG_ENTRIES)).isTrue();
+    assertThat(isCaughtUp(100, ReplicaMembers.MAX_LAG_ENTRIES + 1)).isFalse();
+    assertThat(isCaughtUp(60_000, 0)).isFalse();
   }
 }

@@ -10,7 +10,7 @@ import io.millrace.broker.log.SegmentReading;
 import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.log.SegmentWalk;
 import io.millrace.broker.log.StoredBatch;
-import io.millrace.broker.raft.storage.StoredVotes;
+import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
@@ -191,9 +191,9 @@ final class DumpCommand implements Callable<Integer> {
   }
 
   private void dumpVotes() throws IOException {
-    StoredVotes.Copy copy;
+    HardStateInspector.Copy copy;
     try {
-      copy = StoredVotes.read(LiveFiles.DISK, path);
+      copy = HardStateInspector.read(LiveFiles.DISK, path);
     } catch (IOException e) {
       throw new CommandFailure(e.getMessage(), e);
     }

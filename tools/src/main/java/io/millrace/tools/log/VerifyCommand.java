@@ -10,7 +10,7 @@ import io.millrace.broker.log.Pacer;
 import io.millrace.broker.log.RatePacer;
 import io.millrace.broker.log.SegmentVerifier;
 import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.broker.raft.storage.StoredVotes;
+import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
@@ -101,8 +101,9 @@ final class VerifyCommand implements Callable<Integer> {
   }
 
   private void verifyVotes(VerifyResult result, Path directory) throws IOException {
-    StoredVotes.Report votes = StoredVotes.verify(LiveFiles.DISK, directory, patience);
-    result.groups(votes.better().latest().size());
+    HardStateInspector.Report votes =
+        HardStateInspector.verify(LiveFiles.DISK, directory, patience);
+    result.groups(votes.preferred().latest().size());
     result.add(votes.problems());
   }
 

@@ -1,7 +1,7 @@
 package io.millrace.tools.log;
 
 import io.millrace.broker.raft.message.GroupRecord;
-import io.millrace.broker.raft.storage.StoredVotes;
+import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.Output.Rows;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -11,7 +11,7 @@ import java.util.Map;
 final class VotesText {
   private VotesText() {}
 
-  static Map<String, Object> fields(StoredVotes.Copy copy) {
+  static Map<String, Object> fields(HardStateInspector.Copy copy) {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("file", copy.file().toString());
     fields.put("records", copy.records().size());

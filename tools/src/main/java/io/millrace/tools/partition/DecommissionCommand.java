@@ -72,7 +72,7 @@ public final class DecommissionCommand implements Callable<Integer> {
       Calls.await(
           admin.decommission(broker, DecommissionAction.DECOMMISSION_BEGIN),
           connect.requestTimeout());
-      if (wait.await(() -> left(admin), root.progress())) {
+      if (wait.await(() -> remaining(admin), root.progress())) {
         root.progress()
             .step(
                 "broker "
@@ -88,9 +88,9 @@ public final class DecommissionCommand implements Callable<Integer> {
     }
   }
 
-  private String left(Admin admin) throws InterruptedException {
+  private String remaining(Admin admin) throws InterruptedException {
     BrokerInfo info =
-        Changing.metadata(admin, connect.requestTimeout()).getBrokersList().stream()
+        Reassignments.metadata(admin, connect.requestTimeout()).getBrokersList().stream()
             .filter(each -> each.getId() == broker)
             .findFirst()
             .orElse(null);

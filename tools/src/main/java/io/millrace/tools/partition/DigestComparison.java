@@ -17,14 +17,14 @@ import java.util.TreeSet;
  * @param comparedTo the index after the last compared entry
  * @param mismatch the first range that differs, or null if all are equal
  */
-record DigestComparison(long comparedFrom, long comparedTo, Differing differing) {
+record DigestComparison(long comparedFrom, long comparedTo, Mismatch mismatch) {
 
   /**
    * A range that differs between brokers. Upper bounds are exclusive.
    *
    * @param groups the brokers grouped by digest, largest group first
    */
-  record Differing(
+  record Mismatch(
       long firstIndex,
       long nextIndex,
       long firstOffset,
@@ -33,20 +33,20 @@ record DigestComparison(long comparedFrom, long comparedTo, Differing differing)
 
     @Override
     public String toString() {
-      List<String> alone = new ArrayList<>();
-      groups.forEach(group -> alone.add(group.toString().replaceAll("[\\[\\]]", "")));
+      List<String> sides = new ArrayList<>();
+      groups.forEach(group -> sides.add(group.toString().replaceAll("[\\[\\]]", "")));
       String where =
           nextIndex - firstIndex == 1
               ? "entry " + firstIndex
               : "entries " + firstIndex + " to " + (nextIndex - 1);
-      return where + ", offset " + firstOffset + ": brokers " + String.join(" against ", alone);
+      return where + ", offset " + firstOffset + ": brokers " + String.join(" against ", sides);
     }
   }
 
-  private record Run(long first, long next) {}
+  private record Range(long first, long next) {}
 
   static DigestComparison of(Map<Integer, List<EntriesDigest>> byBroker) {
-    Map<Run, Map<Integer, EntriesDigest>> runs =
+    Map<Range, Map<Integer, EntriesDigest>> ranges =
         new TreeMap<>(
             (a, b) ->
                 Long.compare(a.first(), b.first()) != 0
@@ -56,29 +56,30 @@ record DigestComparison(long comparedFrom, long comparedTo, Differing differing)
         (broker, digests) ->
             digests.forEach(
                 each ->
-                    runs.computeIfAbsent(
-                            new Run(each.getFirstIndex(), each.getNextIndex()),
-                            run -> new TreeMap<>())
+                    ranges
+                        .computeIfAbsent(
+                            new Range(each.getFirstIndex(), each.getNextIndex()),
+                            range -> new TreeMap<>())
                         .put(broker, each)));
     long from = 0;
     long to = 0;
-    for (Map.Entry<Run, Map<Integer, EntriesDigest>> run : runs.entrySet()) {
+    for (Map.Entry<Range, Map<Integer, EntriesDigest>> range : ranges.entrySet()) {
       // Skip ranges that some broker has deleted or not yet received.
-      if (run.getValue().size() < byBroker.size()) {
+      if (range.getValue().size() < byBroker.size()) {
         continue;
       }
-      from = from == 0 ? run.getKey().first() : from;
-      to = run.getKey().next();
+      from = from == 0 ? range.getKey().first() : from;
+      to = range.getKey().next();
       Set<ByteString> distinct = new HashSet<>();
-      run.getValue().values().forEach(each -> distinct.add(each.getDigest()));
+      range.getValue().values().forEach(each -> distinct.add(each.getDigest()));
       if (distinct.size() > 1) {
-        return new DigestComparison(from, to, differing(run.getKey(), run.getValue()));
+        return new DigestComparison(from, to, mismatch(range.getKey(), range.getValue()));
       }
     }
     return new DigestComparison(from, to, null);
   }
 
-  private static Differing differing(Run run, Map<Integer, EntriesDigest> digests) {
+  private static Mismatch mismatch(Range range, Map<Integer, EntriesDigest> digests) {
     Map<ByteString, Set<Integer>> groups = new java.util.HashMap<>();
     digests.forEach(
         (broker, each) ->
@@ -86,7 +87,11 @@ record DigestComparison(long comparedFrom, long comparedTo, Differing differing)
     List<Set<Integer>> sorted = new ArrayList<>(groups.values());
     sorted.sort((a, b) -> b.size() - a.size());
     EntriesDigest any = digests.values().iterator().next();
-    return new Differing(
-        run.first(), run.next(), any.getFirstOffset(), any.getNextOffset(), List.copyOf(sorted));
+    return new Mismatch(
+        range.first(),
+        range.next(),
+        any.getFirstOffset(),
+        any.getNextOffset(),
+        List.copyOf(sorted));
   }
 }

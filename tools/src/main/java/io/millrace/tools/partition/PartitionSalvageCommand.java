@@ -83,14 +83,15 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       Topics.requirePartition(topic, partition, described.partitions().size());
       TopicDescription.Partition replicas = described.partitions().get(partition);
       String group = "t-" + described.id() + "-" + partition;
-      Map<Integer, PartitionSalvageResponse> plans = ask(admin, replicas, group, null);
+      Map<Integer, PartitionSalvageResponse> plans = request(admin, replicas, group, null);
       Loss loss = Loss.of(plans);
       var fields = new LinkedHashMap<String, Object>();
       fields.put("topic", topic);
       fields.put("partition", partition);
       fields.put("replicas", rows(replicas, plans));
       fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
-      fields.put("keptFromOffset", loss == null || !loss.atBegin() ? null : loss.keptFromOffset());
+      fields.put(
+          "keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
       fields.put("lostOffsets", loss == null || loss.records() == 0 ? null : loss.text());
       if (acceptLossFrom != null) {
         fields.put("salvaging", execute(admin, replicas, group, plans));
@@ -119,16 +120,16 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     }
 
     /** Returns whether the start of the log is discarded instead of its end. */
-    boolean atBegin() {
+    boolean atLogStart() {
       return keptFromOffset > keptNextOffset;
     }
 
     long records() {
-      return Math.max(0, (atBegin() ? keptFromOffset : knownNextOffset) - keptNextOffset);
+      return Math.max(0, (atLogStart() ? keptFromOffset : knownNextOffset) - keptNextOffset);
     }
 
     String text() {
-      if (atBegin()) {
+      if (atLogStart()) {
         return keptNextOffset + " to " + (keptFromOffset - 1);
       }
       return keptNextOffset + " to " + (knownNextOffset - 1) + ", and possibly later offsets";
@@ -149,14 +150,14 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     if (loss.keptNextOffset() < acceptLossFrom) {
       throw new CommandFailure(
           "only records "
-              + (loss.atBegin()
+              + (loss.atLogStart()
                   ? "after the corruption, from offset " + loss.keptFromOffset() + ","
                   : "before offset " + loss.keptNextOffset())
               + " can be kept, but --accept-loss-from is "
               + acceptLossFrom
               + "; nothing was changed");
     }
-    List<Integer> missed = notTakenBy(plans, ask(admin, replicas, group, acceptLossFrom));
+    List<Integer> missed = notAcceptedBy(plans, request(admin, replicas, group, acceptLossFrom));
     if (!missed.isEmpty()) {
       throw new CommandFailure(
           "salvage was not confirmed by "
@@ -167,25 +168,25 @@ final class PartitionSalvageCommand implements Callable<Integer> {
   }
 
   /** Returns the brokers that had a waiting replica but did not confirm the salvage. */
-  static List<Integer> notTakenBy(
+  static List<Integer> notAcceptedBy(
       Map<Integer, PartitionSalvageResponse> plans,
-      Map<Integer, PartitionSalvageResponse> answers) {
+      Map<Integer, PartitionSalvageResponse> responses) {
     return plans.keySet().stream()
         .filter(broker -> plans.get(broker).getWaiting())
-        .filter(broker -> !answers.containsKey(broker) || !answers.get(broker).getWaiting())
+        .filter(broker -> !responses.containsKey(broker) || !responses.get(broker).getWaiting())
         .toList();
   }
 
   /** Sends the request to every replica. A null {@code lossFrom} requests only a report. */
-  private Map<Integer, PartitionSalvageResponse> ask(
+  private Map<Integer, PartitionSalvageResponse> request(
       Admin admin, TopicDescription.Partition replicas, String group, Long lossFrom)
       throws InterruptedException {
-    var asked = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
+    var requests = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
     replicas
         .replicas()
         .forEach(
             each ->
-                asked.put(
+                requests.put(
                     each.broker(),
                     admin.salvage(
                         each.broker(),
@@ -194,15 +195,15 @@ final class PartitionSalvageCommand implements Callable<Integer> {
                             .setExecute(lossFrom != null)
                             .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
                             .build())));
-    var answers = new TreeMap<Integer, PartitionSalvageResponse>();
-    for (var each : asked.entrySet()) {
+    var responses = new TreeMap<Integer, PartitionSalvageResponse>();
+    for (var each : requests.entrySet()) {
       try {
-        answers.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
+        responses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
         root.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
-    return answers;
+    return responses;
   }
 
   private static Rows rows(

@@ -16,7 +16,7 @@ import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.Output.Rows;
-import io.millrace.tools.partition.DigestComparison.Differing;
+import io.millrace.tools.partition.DigestComparison.Mismatch;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -46,10 +46,10 @@ import picocli.CommandLine.Parameters;
 final class PartitionVerifyCommand implements Callable<Integer> {
 
   /** Ranges per comparison. A mismatching range is subdivided again. */
-  private static final int RUNS = 64;
+  private static final int RANGES = 64;
 
   /** A broker reads up to 64 MiB per request. */
-  private static final Duration ANSWER_TIMEOUT = Duration.ofSeconds(60);
+  private static final Duration DIGEST_TIMEOUT = Duration.ofSeconds(60);
 
   private final MillraceCommand root;
 
@@ -110,10 +110,10 @@ final class PartitionVerifyCommand implements Callable<Integer> {
 
   private Map<Integer, BrokerStatusResponse> statuses(Admin admin) throws InterruptedException {
     ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
-    var asked = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    cluster.brokers().forEach(each -> asked.put(each.id(), admin.brokerStatus(each.id())));
+    var byBroker = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
+    cluster.brokers().forEach(each -> byBroker.put(each.id(), admin.brokerStatus(each.id())));
     var statuses = new TreeMap<Integer, BrokerStatusResponse>();
-    for (var each : asked.entrySet()) {
+    for (var each : byBroker.entrySet()) {
       try {
         statuses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
@@ -155,9 +155,9 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       String found =
           compared.comparedTo() == 0
               ? nothingCompared(replicas)
-              : compared.differing() == null
+              : compared.mismatch() == null
                   ? ""
-                  : "differ: " + narrowed(admin, brokers, group, compared.differing());
+                  : "differ: " + narrowed(admin, brokers, group, compared.mismatch());
       return new Verdict(
           brokers, compared, found + (found.isEmpty() || problem.isEmpty() ? "" : "; ") + problem);
     } catch (MillraceException e) {
@@ -207,12 +207,12 @@ final class PartitionVerifyCommand implements Callable<Integer> {
   private DigestComparison compare(
       Admin admin, List<Integer> brokers, String group, long from, long next)
       throws InterruptedException {
-    long each = Math.max(1, (next - from + RUNS - 1) / RUNS);
-    var asked = new TreeMap<Integer, List<EntriesDigest>>();
+    long each = Math.max(1, (next - from + RANGES - 1) / RANGES);
+    var byBroker = new TreeMap<Integer, List<EntriesDigest>>();
     for (int broker : brokers) {
-      asked.put(broker, digests(admin, broker, group, from, next, each));
+      byBroker.put(broker, digests(admin, broker, group, from, next, each));
     }
-    return DigestComparison.of(asked);
+    return DigestComparison.of(byBroker);
   }
 
   /** Fetches the digests for {@code [from, next)}, using several requests if necessary. */
@@ -222,7 +222,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     var all = new ArrayList<EntriesDigest>();
     long at = from;
     while (at < next) {
-      PartitionDigestsResponse answer =
+      PartitionDigestsResponse response =
           Calls.await(
               admin.digests(
                   broker,
@@ -232,28 +232,28 @@ final class PartitionVerifyCommand implements Callable<Integer> {
                       .setNextIndex(next)
                       .setEntriesEach(each)
                       .build()),
-              ANSWER_TIMEOUT);
-      all.addAll(answer.getDigestsList());
-      if (answer.getNextIndex() <= at) {
+              DIGEST_TIMEOUT);
+      all.addAll(response.getDigestsList());
+      if (response.getNextIndex() <= at) {
         break; // The broker has no more entries.
       }
-      at = answer.getNextIndex();
+      at = response.getNextIndex();
     }
     return all;
   }
 
   /** Narrows a mismatching range down to its first differing entry. */
-  private Differing narrowed(Admin admin, List<Integer> brokers, String group, Differing coarse)
+  private Mismatch narrowed(Admin admin, List<Integer> brokers, String group, Mismatch coarse)
       throws InterruptedException {
-    Differing now = coarse;
+    Mismatch now = coarse;
     while (now.nextIndex() - now.firstIndex() > 1) {
       DigestComparison finer = compare(admin, brokers, group, now.firstIndex(), now.nextIndex());
-      if (finer.differing() == null
-          || finer.differing().nextIndex() - finer.differing().firstIndex()
+      if (finer.mismatch() == null
+          || finer.mismatch().nextIndex() - finer.mismatch().firstIndex()
               >= now.nextIndex() - now.firstIndex()) {
         return now; // Part of the range was deleted concurrently.
       }
-      now = finer.differing();
+      now = finer.mismatch();
     }
     return now;
   }

@@ -108,8 +108,8 @@ final class ReassignCommand implements Callable<Integer> {
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
       if (task.progress) {
-        var changing = Changing.partitions(Changing.metadata(admin, request()));
-        root.output().rows(Changing.rows(admin, changing, request()));
+        var changing = Reassignments.partitions(Reassignments.metadata(admin, request()));
+        root.output().rows(Reassignments.rows(admin, changing, request()));
         return ExitCodes.OK;
       }
       if (task.cancel) {
@@ -121,8 +121,8 @@ final class ReassignCommand implements Callable<Integer> {
       print(plan);
       if (apply && !plan.isEmpty()) {
         Calls.await(admin.reassign(plan), request());
-        if (wait.await(() -> left(admin, plan), root.progress())) {
-          requireDone(plan, Changing.metadata(admin, request()));
+        if (wait.await(() -> remaining(admin, plan), root.progress())) {
+          requireDone(plan, Reassignments.metadata(admin, request()));
           root.progress().step("reassignment complete");
         }
       }
@@ -136,7 +136,7 @@ final class ReassignCommand implements Callable<Integer> {
 
   private List<PartitionMove> explicit(Admin admin) throws InterruptedException {
     TopicDescription topic = Topics.existing(admin, topics.get(0), request());
-    requireFit(admin, topic);
+    validateBrokers(admin, topic);
     if (partition != null) {
       Topics.requirePartition(topic.name(), partition, topic.partitions().size());
     }
@@ -156,7 +156,7 @@ final class ReassignCommand implements Callable<Integer> {
   }
 
   /** Validates locally, so that a dry run reports the same errors as {@code --apply}. */
-  private void requireFit(Admin admin, TopicDescription topic) throws InterruptedException {
+  private void validateBrokers(Admin admin, TopicDescription topic) throws InterruptedException {
     if (task.brokers.size() != topic.replicas()) {
       throw new CommandFailure(
           "--brokers "
@@ -199,9 +199,9 @@ final class ReassignCommand implements Callable<Integer> {
     }
   }
 
-  private String left(Admin admin, List<PartitionMove> plan) throws InterruptedException {
-    long left =
-        Changing.partitions(Changing.metadata(admin, request())).stream()
+  private String remaining(Admin admin, List<PartitionMove> plan) throws InterruptedException {
+    long remaining =
+        Reassignments.partitions(Reassignments.metadata(admin, request())).stream()
             .filter(
                 each ->
                     plan.stream()
@@ -210,7 +210,9 @@ final class ReassignCommand implements Callable<Integer> {
                                 move.getTopic().equals(each.topic())
                                     && move.getPartition() == each.partition()))
             .count();
-    return left == 0 ? "" : left + " of " + Words.count(plan.size(), "partition") + " still moving";
+    return remaining == 0
+        ? ""
+        : remaining + " of " + Words.count(plan.size(), "partition") + " still moving";
   }
 
   /** Verifies the final assignment, because cancellation or topic deletion also ends a move. */
@@ -222,7 +224,8 @@ final class ReassignCommand implements Callable<Integer> {
                     !Set.copyOf(move.getToList())
                         .equals(
                             Set.copyOf(
-                                Changing.wanted(metadata, move.getTopic(), move.getPartition()))))
+                                Reassignments.wanted(
+                                    metadata, move.getTopic(), move.getPartition()))))
             .map(move -> move.getTopic() + "/" + move.getPartition())
             .toList();
     if (!elsewhere.isEmpty()) {
@@ -234,8 +237,8 @@ final class ReassignCommand implements Callable<Integer> {
   }
 
   private void cancel(Admin admin) throws InterruptedException {
-    List<Changing.Partition> changing =
-        Changing.partitions(Changing.metadata(admin, request())).stream()
+    List<Reassignments.Partition> changing =
+        Reassignments.partitions(Reassignments.metadata(admin, request())).stream()
             .filter(each -> topics.isEmpty() || topics.contains(each.topic()))
             .toList();
     if (changing.isEmpty()) {
@@ -248,20 +251,22 @@ final class ReassignCommand implements Callable<Integer> {
                 .map(each -> new TopicPartition(each.topic(), each.partition()))
                 .toList()),
         request());
-    root.progress().step(takenBack(changing, Changing.metadata(admin, request())));
+    root.progress().step(describeCancellation(changing, Reassignments.metadata(admin, request())));
   }
 
   /** Summarizes a cancellation. A move cannot be reverted if its original broker was removed. */
-  static String takenBack(List<Changing.Partition> changing, MetadataResponse after) {
+  static String describeCancellation(
+      List<Reassignments.Partition> changing, MetadataResponse after) {
     long back =
         changing.stream()
             .filter(
                 each ->
-                    !each.wanted().equals(Changing.wanted(after, each.topic(), each.partition())))
+                    !each.wanted()
+                        .equals(Reassignments.wanted(after, each.topic(), each.partition())))
             .count();
-    long left = changing.size() - back;
+    long remaining = changing.size() - back;
     return "reverting "
         + Words.count(back, "partition")
-        + (left == 0 ? "" : "; cannot revert " + Words.count(left, "partition"));
+        + (remaining == 0 ? "" : "; cannot revert " + Words.count(remaining, "partition"));
   }
 }

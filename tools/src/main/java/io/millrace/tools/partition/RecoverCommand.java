@@ -118,21 +118,21 @@ final class RecoverCommand implements Callable<Integer> {
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
       ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
-      int asked = broker == null ? cluster.answeringBroker() : broker;
+      int brokerId = broker == null ? cluster.answeringBroker() : broker;
       if (seen) {
-        seen(admin, asked);
+        seen(admin, brokerId);
         return ExitCodes.OK;
       }
-      List<Group> groups = groups(admin, asked);
+      List<Group> groups = groups(admin, brokerId);
       if (groups.isEmpty()) {
         root.progress().step("every partition has a leader");
         return ExitCodes.OK;
       }
-      Map<Group, RecoverGroupResponse> left = new LinkedHashMap<>();
+      Map<Group, RecoverGroupResponse> reports = new LinkedHashMap<>();
       var skipped = new ArrayList<String>();
       for (Group group : groups) {
         try {
-          left.put(group, ask(admin, asked, group, ""));
+          reports.put(group, request(admin, brokerId, group, ""));
         } catch (MillraceException e) {
           if (!subject.all) {
             throw e;
@@ -140,35 +140,35 @@ final class RecoverCommand implements Callable<Integer> {
           skipped.add(group + ": " + e.getMessage());
         }
       }
-      print(left);
+      print(reports);
       skipped.forEach(root.progress()::step);
       if (!unsafe) {
         root.progress()
             .step("nothing was changed; use --unsafe to recover from the chosen replicas");
-        return left.isEmpty() ? ExitCodes.FAILED : ExitCodes.OK;
+        return reports.isEmpty() ? ExitCodes.FAILED : ExitCodes.OK;
       }
-      String name = clusterId == null ? askForName(cluster.clusterId()) : clusterId;
-      for (Group group : left.keySet()) {
-        RecoverGroupResponse done = ask(admin, asked, group, name);
+      String name = clusterId == null ? promptForClusterId(cluster.clusterId()) : clusterId;
+      for (Group group : reports.keySet()) {
+        RecoverGroupResponse done = request(admin, brokerId, group, name);
         root.progress().step(group + ": " + done.getText());
       }
       return skipped.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
     }
   }
 
-  private void seen(Admin admin, int asked) throws InterruptedException {
+  private void seen(Admin admin, int brokerId) throws InterruptedException {
     List<Group> groups = new ArrayList<>();
     if (subject.all) {
-      Calls.await(admin.brokerMetadata(asked), connect.requestTimeout())
+      Calls.await(admin.brokerMetadata(brokerId), connect.requestTimeout())
           .getLossesList()
           .forEach(loss -> groups.add(new Group(loss.getTopic(), loss.getPartition())));
     } else {
-      groups.addAll(groups(admin, asked));
+      groups.addAll(groups(admin, brokerId));
     }
     for (Group group : groups) {
       Calls.await(
           admin.recoverGroup(
-              asked,
+              brokerId,
               RecoverGroupRequest.newBuilder()
                   .setTopic(group.topic())
                   .setPartition(group.partition())
@@ -178,11 +178,11 @@ final class RecoverCommand implements Callable<Integer> {
     }
   }
 
-  private RecoverGroupResponse ask(Admin admin, int asked, Group group, String name)
+  private RecoverGroupResponse request(Admin admin, int brokerId, Group group, String name)
       throws InterruptedException {
     return Calls.await(
         admin.recoverGroup(
-            asked,
+            brokerId,
             RecoverGroupRequest.newBuilder()
                 .setTopic(group.topic())
                 .setPartition(group.partition())
@@ -192,7 +192,7 @@ final class RecoverCommand implements Callable<Integer> {
         connect.requestTimeout());
   }
 
-  private List<Group> groups(Admin admin, int asked) throws InterruptedException {
+  private List<Group> groups(Admin admin, int brokerId) throws InterruptedException {
     if (subject.metadata) {
       return List.of(new Group("", 0));
     }
@@ -200,12 +200,13 @@ final class RecoverCommand implements Callable<Integer> {
       TopicPartition named = PartitionName.parse(subject.partition);
       return List.of(new Group(named.topic(), named.partition()));
     }
-    return withoutLeader(Calls.await(admin.brokerMetadata(asked), connect.requestTimeout()), lost);
+    return withoutLeader(
+        Calls.await(admin.brokerMetadata(brokerId), connect.requestTimeout()), lost);
   }
 
   /** Metadata can still name a dead leader, so an unreachable leader counts as none. */
   static List<Group> withoutLeader(MetadataResponse metadata, List<Integer> lost) {
-    Set<Integer> there =
+    Set<Integer> reachable =
         metadata.getBrokersList().stream()
             .filter(each -> each.getReachable() && !lost.contains(each.getId()))
             .map(BrokerInfo::getId)
@@ -213,7 +214,7 @@ final class RecoverCommand implements Callable<Integer> {
     List<Group> groups = new ArrayList<>();
     for (TopicInfo topic : metadata.getTopicsList()) {
       for (PartitionInfo partition : topic.getPartitionsList()) {
-        if (!there.contains(partition.getLeader())) {
+        if (!reachable.contains(partition.getLeader())) {
           groups.add(new Group(topic.getName(), partition.getPartition()));
         }
       }
@@ -221,7 +222,7 @@ final class RecoverCommand implements Callable<Integer> {
     return groups;
   }
 
-  private void print(Map<Group, RecoverGroupResponse> left) {
+  private void print(Map<Group, RecoverGroupResponse> reports) {
     var rows =
         new Rows(
             List.of(
@@ -233,25 +234,25 @@ final class RecoverCommand implements Callable<Integer> {
                 "logStart",
                 "logEnd",
                 "chosen"));
-    left.forEach(
-        (group, answer) -> {
-          for (HeldReplica held : answer.getHeldList()) {
-            boolean there = held.getAnswers();
+    reports.forEach(
+        (group, response) -> {
+          for (HeldReplica held : response.getHeldList()) {
+            boolean reachable = held.getAnswers();
             rows.add(
                 group,
                 held.getBroker(),
-                there,
-                there ? held.getLastTerm() : null,
-                there ? held.getLastIndex() : null,
-                there ? held.getLogStart() : null,
-                there ? held.getLogEnd() : null,
-                held.getBroker() == answer.getChosen());
+                reachable,
+                reachable ? held.getLastTerm() : null,
+                reachable ? held.getLastIndex() : null,
+                reachable ? held.getLogStart() : null,
+                reachable ? held.getLogEnd() : null,
+                held.getBroker() == response.getChosen());
           }
         });
     root.output().rows(rows);
   }
 
-  private String askForName(String expected) throws IOException {
+  private String promptForClusterId(String expected) throws IOException {
     root.progress()
         .step(
             "Acknowledged records stored only on the lost brokers will be lost. To"

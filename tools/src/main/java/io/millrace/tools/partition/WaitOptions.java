@@ -24,9 +24,9 @@ final class WaitOptions {
   private Duration timeout;
 
   /** Polls the cluster for progress. */
-  interface Look {
+  interface Check {
     /** Describes the remaining work, or returns an empty string if there is none. */
-    String left() throws InterruptedException;
+    String remaining() throws InterruptedException;
   }
 
   /**
@@ -35,23 +35,25 @@ final class WaitOptions {
    * @return false if {@code --no-wait} was given
    * @throws CommandFailure on timeout
    */
-  boolean await(Look look, Progress progress) throws InterruptedException {
+  boolean await(Check check, Progress progress) throws InterruptedException {
     if (noWait) {
       return false;
     }
     long deadline = System.nanoTime() + timeout.toNanos();
-    for (String left = look.left(); !left.isEmpty(); left = look.left()) {
+    for (String remaining = check.remaining();
+        !remaining.isEmpty();
+        remaining = check.remaining()) {
       if (System.nanoTime() - deadline >= 0) {
         progress.clear();
         throw new CommandFailure(
-            left
+            remaining
                 + " after "
                 + Words.millis(timeout.toMillis())
                 + "; the reassignment continues; see: bin/millrace partition reassign"
                 + " --progress");
       }
       if (progress.due()) {
-        progress.show(left);
+        progress.show(remaining);
       }
       Thread.sleep(POLL_MILLIS);
     }

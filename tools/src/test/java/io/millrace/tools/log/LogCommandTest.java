@@ -8,7 +8,7 @@ import com.google.gson.JsonParser;
 import io.millrace.broker.DataDirectory;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.raft.storage.VotesJournal;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
@@ -255,7 +255,7 @@ class LogCommandTest {
     Path data = home.resolve("data");
     DataDirectory.format(new DirectDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
-    try (VotesJournal votes = VotesJournal.open(new DirectDisk(), raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(new DirectDisk(), raft, 1)) {
       votes.saveVote("meta-shop", 7, "b1:0:0");
       votes.saveVote("t-x-0", 3, "");
     }

@@ -36,8 +36,8 @@ class DigestComparisonTest {
                 1, List.of(run(5, 10, "a"), run(10, 20, "b"), run(20, 30, "c")),
                 2, List.of(run(5, 10, "a"), run(10, 20, "x"), run(20, 30, "y")),
                 3, List.of(run(5, 10, "a"), run(10, 20, "b"), run(20, 30, "c"))));
-    assertThat(compared.differing().groups()).containsExactly(Set.of(1, 3), Set.of(2));
-    assertThat(compared.differing())
+    assertThat(compared.mismatch().groups()).containsExactly(Set.of(1, 3), Set.of(2));
+    assertThat(compared.mismatch())
         .hasToString("entries 10 to 19, offset 20: brokers 1, 3 against 2");
     assertThat(compared.comparedTo()).isEqualTo(20);
   }

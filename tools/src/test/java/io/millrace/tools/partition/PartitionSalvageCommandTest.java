@@ -17,9 +17,10 @@ class PartitionSalvageCommandTest {
   void whoWaitedHasToTakeTheDecision() {
     Map<Integer, PartitionSalvageResponse> plans = Map.of(1, WAITS, 2, WAITS_NOT, 3, WAITS);
 
-    assertThat(PartitionSalvageCommand.notTakenBy(plans, Map.of(1, WAITS, 3, WAITS))).isEmpty();
-    assertThat(PartitionSalvageCommand.notTakenBy(plans, Map.of(1, WAITS, 3, WAITS_NOT)))
+    assertThat(PartitionSalvageCommand.notAcceptedBy(plans, Map.of(1, WAITS, 3, WAITS))).isEmpty();
+    assertThat(PartitionSalvageCommand.notAcceptedBy(plans, Map.of(1, WAITS, 3, WAITS_NOT)))
         .containsExactly(3);
-    assertThat(PartitionSalvageCommand.notTakenBy(plans, Map.of())).containsExactlyInAnyOrder(1, 3);
+    assertThat(PartitionSalvageCommand.notAcceptedBy(plans, Map.of()))
+        .containsExactlyInAnyOrder(1, 3);
   }
 }

@@ -58,14 +58,16 @@ class ReassignCommandTest {
 
   @Test
   void onlyWhatWasTakenBackIsSaidToGoBack() {
-    List<Changing.Partition> changing =
+    List<Reassignments.Partition> changing =
         List.of(
-            new Changing.Partition("t", 0, 1, List.of(1, 4), List.of(3)),
-            new Changing.Partition("t", 1, 2, List.of(2, 4), List.of(3)));
+            new Reassignments.Partition("t", 0, 1, List.of(1, 4), List.of(3)),
+            new Reassignments.Partition("t", 1, 2, List.of(2, 4), List.of(3)));
 
-    assertThat(ReassignCommand.takenBack(changing, metadata(List.of(1, 3), List.of(2, 3))))
+    assertThat(
+            ReassignCommand.describeCancellation(changing, metadata(List.of(1, 3), List.of(2, 3))))
         .isEqualTo("go back to where they were: 2 partitions");
-    assertThat(ReassignCommand.takenBack(changing, metadata(List.of(1, 3), List.of(2, 4))))
+    assertThat(
+            ReassignCommand.describeCancellation(changing, metadata(List.of(1, 3), List.of(2, 4))))
         .isEqualTo("go back to where they were: 1 partition; nothing to go back to: 1 partition");
   }
 }

@@ -32,19 +32,19 @@ public final class CheckpointStore {
 
   private static final int MAGIC = 0x4D524350;
   public static final short FORMAT_VERSION = 1;
-  public static final int NO_FORMAT = FormatField.NONE;
+  public static final int NO_FORMAT = FileHeader.NONE;
   private static final int HEADER_BYTES = 16;
   private static final String[] NAMES = {"checkpoint.0", "checkpoint.1"};
   private static final String TEMPORARY = "checkpoint.tmp";
-  private static final String ASIDE = ".aside-";
+  private static final String QUARANTINE_SUFFIX = ".aside-";
 
   /** A checkpoint file that failed validation. */
-  public record Damaged(Path file, String reason) {}
+  public record CorruptFile(Path file, String reason) {}
 
   private final Disk disk;
   private final Path directory;
   private final List<Checkpoint> valid = new ArrayList<>();
-  private final List<Damaged> damaged = new ArrayList<>();
+  private final List<CorruptFile> corruptFiles = new ArrayList<>();
   private final long[] indexes = new long[NAMES.length];
   private int nextGeneration;
 
@@ -84,7 +84,7 @@ public final class CheckpointStore {
 
   /** Returns a file's format version, or {@link #NO_FORMAT} if it has no valid header. */
   public static int formatOf(Disk disk, Path path) throws IOException {
-    return FormatField.read(disk, path, MAGIC);
+    return FileHeader.read(disk, path, MAGIC);
   }
 
   private Checkpoint read(Path path) throws IOException {
@@ -94,30 +94,30 @@ public final class CheckpointStore {
       file.readFully(all, 0); // A file that became shorter fails the check of its length.
     }
     all.flip();
-    int version = FormatField.parse(all, MAGIC);
+    int version = FileHeader.parse(all, MAGIC);
     if (version == NO_FORMAT || version == FORMAT_VERSION && all.remaining() < HEADER_BYTES) {
-      damaged.add(new Damaged(path, "it has no checkpoint header"));
+      corruptFiles.add(new CorruptFile(path, "it has no checkpoint header"));
       return null;
     }
     if (version != FORMAT_VERSION) {
-      throw FormatField.unknownVersion(path, version, FORMAT_VERSION);
+      throw FileHeader.unknownVersion(path, version, FORMAT_VERSION);
     }
     int length = all.getInt(8);
     if (length != all.remaining() - HEADER_BYTES) {
-      damaged.add(
-          new Damaged(
+      corruptFiles.add(
+          new CorruptFile(
               path, "it holds " + (all.remaining() - HEADER_BYTES) + " of " + length + " bytes"));
       return null;
     }
     ByteBuffer payload = all.slice(HEADER_BYTES, length);
     if (crc(payload) != all.getInt(12)) {
-      damaged.add(new Damaged(path, "its CRC does not match"));
+      corruptFiles.add(new CorruptFile(path, "its CRC does not match"));
       return null;
     }
     try {
       return Checkpoint.parseFrom(payload);
     } catch (InvalidProtocolBufferException e) {
-      damaged.add(new Damaged(path, "its content cannot be read: " + e.getMessage()));
+      corruptFiles.add(new CorruptFile(path, "its content cannot be read: " + e.getMessage()));
       return null;
     }
   }
@@ -127,8 +127,8 @@ public final class CheckpointStore {
     return List.copyOf(valid);
   }
 
-  public synchronized List<Damaged> damaged() {
-    return List.copyOf(damaged);
+  public synchronized List<CorruptFile> corruptFiles() {
+    return List.copyOf(corruptFiles);
   }
 
   /** Returns the index of the newest checkpoint, or 0 if there is none. */
@@ -148,11 +148,13 @@ public final class CheckpointStore {
    */
   public synchronized void copyNewest() throws IOException {
     Path newest = directory.resolve(NAMES[1 - nextGeneration]);
-    int knownDamaged = damaged.size();
+    int knownCorrupt = corruptFiles.size();
     Checkpoint checkpoint = disk.exists(newest) ? read(newest) : null;
     if (checkpoint == null) {
       String reason =
-          damaged.size() > knownDamaged ? damaged.get(knownDamaged).reason() : "it is missing";
+          corruptFiles.size() > knownCorrupt
+              ? corruptFiles.get(knownCorrupt).reason()
+              : "it is missing";
       throw new IOException(newest + " cannot be read back: " + reason);
     }
     write(checkpoint);
@@ -162,12 +164,12 @@ public final class CheckpointStore {
    * Durably quarantines checkpoints above an index, before the log is truncated there. Corrupt
    * files are quarantined too, because their index is unknown.
    */
-  public synchronized void setAsideAbove(long index) throws IOException {
+  public synchronized void quarantineAbove(long index) throws IOException {
     for (int generation = 0; generation < NAMES.length; generation++) {
       Path path = directory.resolve(NAMES[generation]);
       Checkpoint checkpoint = disk.exists(path) ? read(path) : null;
       if (disk.exists(path) && (checkpoint == null || checkpoint.getIndex() > index)) {
-        disk.rename(path, freeAside(NAMES[generation]));
+        disk.rename(path, quarantinePath(NAMES[generation]));
         disk.syncDirectory(directory);
         valid.remove(checkpoint);
         indexes[generation] = 0;
@@ -177,18 +179,18 @@ public final class CheckpointStore {
   }
 
   /** Returns an unused name, so that files quarantined earlier are preserved. */
-  private Path freeAside(String name) {
+  private Path quarantinePath(String name) {
     int n = 1;
-    while (disk.exists(directory.resolve(name + ASIDE + n))) {
+    while (disk.exists(directory.resolve(name + QUARANTINE_SUFFIX + n))) {
       n++;
     }
-    return directory.resolve(name + ASIDE + n);
+    return directory.resolve(name + QUARANTINE_SUFFIX + n);
   }
 
   public synchronized void write(Checkpoint checkpoint) throws IOException {
     byte[] payload = checkpoint.toByteArray();
     ByteBuffer out = ByteBuffer.allocate(HEADER_BYTES + payload.length);
-    FormatField.put(out, MAGIC, FORMAT_VERSION);
+    FileHeader.put(out, MAGIC, FORMAT_VERSION);
     out.putInt(payload.length).putInt(crc(ByteBuffer.wrap(payload))).put(payload).flip();
     Path temporary = directory.resolve(TEMPORARY);
     try (DiskFile file = disk.open(temporary, true)) {

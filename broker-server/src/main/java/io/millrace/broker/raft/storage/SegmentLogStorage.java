@@ -36,17 +36,17 @@ public final class SegmentLogStorage implements LogStorage {
 
   private static final Logger LOG = LoggerFactory.getLogger(SegmentLogStorage.class);
 
-  private final String group;
+  private final String name;
   private final PartitionLog log;
   private final Checkpoint checkpoint;
-  private final GroupConfigurations configurations;
+  private final ConfigurationHistory configurations;
   private final Runnable onWritten;
   private final Consumer<Exception> onFailure;
 
   /** The first index in JRaft's view. Only reads already in flight can request earlier entries. */
-  private volatile long firstIndexOfRaft;
+  private volatile long raftFirstIndex;
 
-  private volatile Runnable onPrefix = () -> {};
+  private volatile Runnable onPrefixTruncated = () -> {};
 
   /**
    * Creates the storage. Call {@link #load} before starting the node.
@@ -56,13 +56,13 @@ public final class SegmentLogStorage implements LogStorage {
    * @param onFailure called on any thread when a read or write fails
    */
   public SegmentLogStorage(
-      String group,
+      String name,
       PartitionLog log,
       Checkpoint checkpoint,
-      GroupConfigurations configurations,
+      ConfigurationHistory configurations,
       Runnable onWritten,
       Consumer<Exception> onFailure) {
-    this.group = group;
+    this.name = name;
     this.log = log;
     this.checkpoint = checkpoint;
     this.configurations = configurations;
@@ -81,22 +81,22 @@ public final class SegmentLogStorage implements LogStorage {
       replayFrom = checkpoint.getIndex() + 1;
     }
     log.forEachControl(replayFrom, this::addIfConfiguration);
-    firstIndexOfRaft = log.firstIndex();
+    raftFirstIndex = log.firstIndex();
   }
 
   /** Sets a listener that runs on the log thread when {@link #raftFirstIndex()} advances. */
-  public void onPrefix(Runnable listener) {
-    onPrefix = listener;
+  public void onPrefixTruncated(Runnable listener) {
+    onPrefixTruncated = listener;
   }
 
-  public long firstIndexOfRaft() {
-    return firstIndexOfRaft;
+  public long raftFirstIndex() {
+    return raftFirstIndex;
   }
 
   @Override
   public boolean init(LogStorageOptions options) {
     for (ConfigurationAt at : configurations.after(0)) {
-      options.getConfigurationManager().add(GroupConfigurations.toJRaft(at));
+      options.getConfigurationManager().add(ConfigurationHistory.toJRaft(at));
     }
     return true;
   }
@@ -104,7 +104,7 @@ public final class SegmentLogStorage implements LogStorage {
   private void addIfConfiguration(long index, long term, ByteBuffer batch) {
     try {
       if (ControlBatch.decode(batch).type() == ControlType.CONF) {
-        configurations.add(GroupConfigurations.fromBatch(index, term, batch));
+        configurations.add(ConfigurationHistory.fromBatch(index, term, batch));
       }
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       throw new IllegalStateException("entry " + index + " cannot be decoded", e);
@@ -182,7 +182,7 @@ public final class SegmentLogStorage implements LogStorage {
     // Record configurations first, so that any checkpoint covering these entries includes them.
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
-        configurations.add(GroupConfigurations.at(entry));
+        configurations.add(ConfigurationHistory.at(entry));
       }
     }
     try {
@@ -199,7 +199,7 @@ public final class SegmentLogStorage implements LogStorage {
     return switch (entry.getType()) {
       // Replicators read this buffer concurrently, so its position must not change.
       case ENTRY_TYPE_DATA -> entry.getData().duplicate();
-      case ENTRY_TYPE_CONFIGURATION -> GroupConfigurations.toBatch(entry);
+      case ENTRY_TYPE_CONFIGURATION -> ConfigurationHistory.toBatch(entry);
       default ->
           throw new IllegalStateException(
               "entry " + entry.getId() + " has type " + entry.getType());
@@ -209,15 +209,15 @@ public final class SegmentLogStorage implements LogStorage {
   /** Only records JRaft's new first index. {@code PrefixTruncator} deletes the files. */
   @Override
   public boolean truncatePrefix(long firstIndexKept) {
-    firstIndexOfRaft = Math.max(firstIndexOfRaft, firstIndexKept);
-    onPrefix.run();
+    raftFirstIndex = Math.max(raftFirstIndex, firstIndexKept);
+    onPrefixTruncated.run();
     return true;
   }
 
   @Override
   public boolean truncateSuffix(long lastIndexKept) {
     try {
-      LOG.info("{}: truncating the log from index {} to {}", group, log.lastIndex(), lastIndexKept);
+      LOG.info("{}: truncating the log from index {} to {}", name, log.lastIndex(), lastIndexKept);
       log.truncateSuffix(lastIndexKept);
       configurations.truncateSuffix(lastIndexKept);
     } catch (IOException | RuntimeException e) {

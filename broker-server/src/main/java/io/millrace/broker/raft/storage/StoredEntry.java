@@ -24,7 +24,7 @@ final class StoredEntry extends LogEntry {
     this.storage = storage;
     setId(new LogId(index, term));
     if (configuration != null) {
-      GroupConfigurations.fill(this, configuration.getConfiguration());
+      ConfigurationHistory.fill(this, configuration.getConfiguration());
     }
   }
 

@@ -48,10 +48,10 @@ class CheckpointStoreTest {
       Files.write(newest, damaged);
       CheckpointStore opened = CheckpointStore.open(disk, directory);
       assertThat(opened.checkpoints()).as("byte %d", at).containsExactly(checkpoint(10));
-      assertThat(opened.damaged()).hasSize(1);
+      assertThat(opened.corruptFiles()).hasSize(1);
     }
     ByteBuffer newer = ByteBuffer.wrap(whole);
-    FormatField.put(newer, newer.getInt(0), (short) 3);
+    FileHeader.put(newer, newer.getInt(0), (short) 3);
     Files.write(newest, whole);
     assertThatThrownBy(() -> CheckpointStore.open(disk, directory))
         .hasMessageContaining("format version 3");
@@ -63,7 +63,7 @@ class CheckpointStoreTest {
     for (long index = 10; index <= 40; index += 10) {
       CheckpointStore store = CheckpointStore.open(disk, directory);
       store.write(checkpoint(index));
-      store.setAsideAbove(index - 1);
+      store.quarantineAbove(index - 1);
       assertThat(CheckpointStore.open(disk, directory).checkpoints()).isEmpty();
     }
     try (Stream<Path> files = Files.list(directory)) {
@@ -86,7 +86,7 @@ class CheckpointStoreTest {
       Files.write(file, java.util.Arrays.copyOf(whole, length));
       CheckpointStore opened = CheckpointStore.open(disk, directory);
       assertThat(opened.checkpoints()).as("%d bytes", length).isEmpty();
-      assertThat(opened.damaged()).hasSize(1);
+      assertThat(opened.corruptFiles()).hasSize(1);
     }
   }
 

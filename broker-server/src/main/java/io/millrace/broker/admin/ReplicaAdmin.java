@@ -1,0 +1,259 @@
+package io.millrace.broker.admin;
+
+import io.millrace.broker.PeerLinks;
+import io.millrace.broker.api.ReplicaOperations;
+import io.millrace.broker.cluster.Balancer;
+import io.millrace.broker.cluster.GroupKey;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeaderMover;
+import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.PartitionEntry;
+import io.millrace.broker.cluster.ReplicaEntry;
+import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.RebuildReplicaRequest;
+import io.millrace.protocol.message.RebuildReplicaResponse;
+import io.millrace.protocol.message.RecoverGroupRequest;
+import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * What an operator does to replicas of this broker by hand.
+ *
+ * <p>Threads: any; the work, which waits for other brokers, runs on the executor.
+ */
+public final class ReplicaAdmin implements ReplicaOperations {
+
+  private static final long NO_LEADER = -1;
+  private static final long ASK_MILLIS = 3000;
+  private static final long HAND_OVER_MILLIS = 10_000;
+  private static final long IN_SYNC_MILLIS = 10_000;
+  private static final long POLL_MILLIS = 100;
+
+  private final int brokerId;
+  private final MetadataGroup metadata;
+  private final ReplicaManager replicas;
+  private final PeerLinks links;
+  private final LeaderMover mover;
+  private final ReplicaSource source;
+  private final GroupRecovery recovery;
+  private final Executor executor;
+
+  public ReplicaAdmin(
+      int brokerId,
+      MetadataGroup metadata,
+      ReplicaManager replicas,
+      PeerLinks links,
+      LeaderMover mover,
+      ReplicaSource source,
+      GroupRecovery recovery,
+      Executor executor) {
+    this.brokerId = brokerId;
+    this.metadata = metadata;
+    this.replicas = replicas;
+    this.links = links;
+    this.mover = mover;
+    this.source = source;
+    this.recovery = recovery;
+    this.executor = executor;
+  }
+
+  /** The group that a request names. */
+  static GroupKey keyOf(MetadataGroup metadata, String topicName, int partition) {
+    if (topicName.isEmpty()) {
+      return GroupKey.METADATA;
+    }
+    TopicEntry topic = metadata.state().topic(topicName);
+    if (topic == null) {
+      throw new MillraceException(
+          ErrorCode.UNKNOWN_TOPIC, "there is no topic " + topicName + "; see `topic list`");
+    }
+    if (topic.partition(partition) == null) {
+      throw new MillraceException(
+          ErrorCode.UNKNOWN_PARTITION,
+          "topic "
+              + topicName
+              + " has partitions 0 to "
+              + (topic.partitions().size() - 1)
+              + ", not "
+              + partition);
+    }
+    return new GroupKey(topic.id(), partition);
+  }
+
+  static MillraceException refused(String text) {
+    return new MillraceException(ErrorCode.REJECTED, text);
+  }
+
+  @Override
+  public CompletableFuture<RecoverGroupResponse> recover(RecoverGroupRequest request) {
+    return CompletableFuture.supplyAsync(() -> recovery.recover(request), executor);
+  }
+
+  @Override
+  public CompletableFuture<RebuildReplicaResponse> rebuild(RebuildReplicaRequest request) {
+    return CompletableFuture.supplyAsync(
+        () -> {
+          rebuild(keyOf(metadata, request.getTopic(), request.getPartition()));
+          return RebuildReplicaResponse.getDefaultInstance();
+        },
+        executor);
+  }
+
+  private void rebuild(GroupKey key) {
+    String group = key.groupName();
+    PartitionEntry target = metadata.state().group(key);
+    if (target == null || target.onBroker(brokerId) == null || !replicas.has(group)) {
+      throw refused("broker " + brokerId + " has no replica of " + group);
+    }
+    int others = requireOthersHaveAll(key, target);
+    handOver(key, others);
+    // Again: the new leader may have lost one meanwhile.
+    requireOthersHaveAll(key, target);
+    replicas.rebuild(group).join();
+  }
+
+  /**
+   * Without this replica a majority of the group must still have everything that can have been
+   * acknowledged: all that this one has applied, or a leader has if this one does not run.
+   *
+   * @return one of them, the preferred leader if it is among them
+   */
+  private int requireOthersHaveAll(GroupKey key, PartitionEntry target) {
+    List<ReplicaEntry> voters = target.wanted();
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(IN_SYNC_MILLIS);
+    while (true) {
+      Replica own = replicas.running(key.groupName());
+      long needed = own == null ? leadersEnd(key, target) : own.appliedIndex();
+      List<Integer> sound = new ArrayList<>();
+      Map<Integer, String> faults = new TreeMap<>();
+      Map<Integer, ReplicaStateResponse> answers = ask(links, key, target, brokerId);
+      for (ReplicaEntry voter : voters) {
+        if (voter.broker() == brokerId) {
+          continue;
+        }
+        ReplicaStateResponse answer = answers.get(voter.broker());
+        if (answer == null) {
+          faults.put(voter.broker(), "does not answer");
+        } else if (!answer.getVotes() || !answer.getWhole()) {
+          faults.put(voter.broker(), "does not vote, since its own log is not whole");
+        } else if (needed == NO_LEADER) {
+          faults.put(voter.broker(), "has no leader that says what there is");
+        } else if (answer.getLastIndex() < needed) {
+          faults.put(
+              voter.broker(), "has entries up to " + answer.getLastIndex() + " of " + needed);
+        } else {
+          sound.add(voter.broker());
+        }
+      }
+      if (sound.size() > voters.size() / 2) {
+        return sound.get(0);
+      }
+      if (faults.isEmpty() || System.nanoTime() - deadline > 0) {
+        throw refused(
+            "without the replica on broker "
+                + brokerId
+                + " only "
+                + sound.size()
+                + " of "
+                + voters.size()
+                + " replicas would have everything that was acknowledged, a majority is needed: "
+                + (faults.isEmpty() ? "there are no others" : "broker " + faults));
+      }
+      pause();
+    }
+  }
+
+  /** The last entry that a leader on another broker has, {@link #NO_LEADER} if there is none. */
+  private long leadersEnd(GroupKey key, PartitionEntry target) {
+    return ask(links, key, target, brokerId).values().stream()
+        .filter(ReplicaStateResponse::getLeads)
+        .mapToLong(ReplicaStateResponse::getLastIndex)
+        .max()
+        .orElse(NO_LEADER);
+  }
+
+  private void handOver(GroupKey key, int to) {
+    Replica replica = replicas.running(key.groupName());
+    if (replica == null || !replica.isLeader()) {
+      return;
+    }
+    if (key.isMetadata()) {
+      replica.transferLeadership(to);
+    } else {
+      mover
+          .move(
+              new Balancer.Move(
+                  new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, to))
+          .join();
+    }
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(HAND_OVER_MILLIS);
+    while (replica.isLeader() || replica.leader() == 0) {
+      if (System.nanoTime() - deadline > 0) {
+        throw refused(
+            "broker " + brokerId + " leads " + key + " and could not hand over to broker " + to);
+      }
+      pause();
+    }
+  }
+
+  private static void pause() {
+    try {
+      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new MillraceException(ErrorCode.SHUTTING_DOWN, "this broker stops");
+    }
+  }
+
+  /** What the other brokers say that have a replica, by broker; those that do not answer miss. */
+  static Map<Integer, ReplicaStateResponse> ask(
+      PeerLinks links, GroupKey key, PartitionEntry target, int self) {
+    TreeSet<Integer> brokers = new TreeSet<>();
+    target.replicas().forEach(r -> brokers.add(r.broker()));
+    brokers.remove(self);
+    Map<Integer, CompletableFuture<ReplicaStateResponse>> asked = new TreeMap<>();
+    brokers.forEach(b -> asked.put(b, links.replicaState(b, key.groupName())));
+    Map<Integer, ReplicaStateResponse> answers = new TreeMap<>();
+    asked.forEach(
+        (broker, future) ->
+            future
+                .completeOnTimeout(null, ASK_MILLIS, TimeUnit.MILLISECONDS)
+                .handle((answer, failure) -> failure == null ? answer : null)
+                .thenAccept(
+                    answer -> {
+                      if (answer != null
+                          && !answer.getContext().hasError()
+                          && answer.getPresent()) {
+                        synchronized (answers) {
+                          answers.put(broker, answer);
+                        }
+                      }
+                    })
+                .join());
+    return answers;
+  }
+
+  /** What this broker has itself, null if its log is not open. */
+  static ReplicaStateResponse own(ReplicaSource source, GroupKey key) {
+    try {
+      return source.state(key.groupName());
+    } catch (IOException e) {
+      throw new MillraceException(
+          ErrorCode.STORAGE_ERROR, "the replica cannot be read: " + e.getMessage());
+    }
+  }
+}

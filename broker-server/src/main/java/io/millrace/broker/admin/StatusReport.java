@@ -1,0 +1,299 @@
+package io.millrace.broker.admin;
+
+import com.alipay.sofa.jraft.core.State;
+import io.millrace.broker.api.BrokerStatusHandler;
+import io.millrace.broker.api.NetworkFaultsHandler;
+import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogDamagedException;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.SegmentSummary;
+import io.millrace.broker.net.NettyServer;
+import io.millrace.broker.partition.FetchBudget;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.transport.NetworkFaults;
+import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.replica.LocalPartitions;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.protocol.message.DiskLevel;
+import io.millrace.protocol.message.DiskStatus;
+import io.millrace.protocol.message.Gauge;
+import io.millrace.protocol.message.PeerFaults;
+import io.millrace.protocol.message.RefillStatus;
+import io.millrace.protocol.message.ReplicaHealth;
+import io.millrace.protocol.message.ReplicaRole;
+import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.SegmentStatus;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Collects the replica states and gauges for a broker status response.
+ *
+ * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
+ */
+public final class StatusReport implements BrokerStatusHandler.Source {
+
+  private static final Logger LOG = LoggerFactory.getLogger(StatusReport.class);
+
+  /** Only the consumer groups closest to losing records to retention get their own gauge. */
+  static final int MAX_GROUP_GAUGES = 100;
+
+  static final String RETENTION_LEFT = "groups.retention.left.millis";
+
+  private final MetadataGroup metadataGroup;
+  private final ReplicaManager replicas;
+  private final PeerRequests peerRequests;
+  private final LocalPartitions partitions;
+  private final PartitionEnvironment environment;
+  private final FetchBudget fetchBudget;
+  private final GroupRetention groupRetention;
+  private final DiskSpace diskSpace;
+  private final NetworkFaults faults;
+  private final Supplier<List<Integer>> unreachedPeers;
+  private final UnaryOperator<String> changes;
+  private final Supplier<NettyServer> server;
+
+  public StatusReport(
+      MetadataGroup metadataGroup,
+      ReplicaManager replicas,
+      PeerRequests peerRequests,
+      LocalPartitions partitions,
+      PartitionEnvironment environment,
+      FetchBudget fetchBudget,
+      GroupRetention groupRetention,
+      DiskSpace diskSpace,
+      NetworkFaults faults,
+      Supplier<List<Integer>> unreachedPeers,
+      UnaryOperator<String> changes,
+      Supplier<NettyServer> server) {
+    this.metadataGroup = metadataGroup;
+    this.replicas = replicas;
+    this.peerRequests = peerRequests;
+    this.partitions = partitions;
+    this.environment = environment;
+    this.fetchBudget = fetchBudget;
+    this.groupRetention = groupRetention;
+    this.diskSpace = diskSpace;
+    this.faults = faults;
+    this.unreachedPeers = unreachedPeers;
+    this.changes = changes;
+    this.server = server;
+  }
+
+  @Override
+  public int metadataLeader() {
+    return metadataGroup.leader();
+  }
+
+  @Override
+  public List<ReplicaStatus> replicas(String segmentsOf) {
+    List<ReplicaStatus> all = new ArrayList<>();
+    for (ReplicaManager.View view : replicas.views()) {
+      all.add(describe(view, segmentsOf));
+    }
+    all.sort(
+        Comparator.comparing(ReplicaStatus::getTopic)
+            .thenComparingInt(ReplicaStatus::getPartition));
+    return all;
+  }
+
+  private ReplicaStatus describe(ReplicaManager.View view, String segmentsOf) {
+    ReplicaStatus.Builder status =
+        ReplicaStatus.newBuilder()
+            .setGroup(view.spec().name())
+            .setPartition(view.spec().identity().partition())
+            .setHealth(health(view.health()))
+            .setReason(view.reason())
+            .setReplica(view.spec().self().toString())
+            .setFsync(fsync(view.spec().logConfig().fsync()));
+    String topic = partitions.topicOf(view.spec().name());
+    if (topic != null) {
+      status.setTopic(topic);
+    }
+    if (view.refill() != null) {
+      status.setRefill(
+          RefillStatus.newBuilder()
+              .setStep(view.refill().step())
+              .setFromBroker(view.refill().fromBroker())
+              .setNextIndex(view.refill().nextIndex())
+              .setTargetIndex(view.refill().targetIndex())
+              .setCopiedBytes(view.refill().copiedBytes()));
+    }
+    Replica running = view.running();
+    if (running != null) {
+      PartitionLog log = running.log();
+      status
+          .setRole(role(running.nodeState()))
+          .setTerm(running.term())
+          .setLeader(running.leader())
+          .setFirstIndex(log.firstIndex())
+          .setLastIndex(log.lastIndex())
+          .setAppliedIndex(running.appliedIndex())
+          .setLogStart(log.logStart())
+          .setLogEnd(log.logEnd())
+          .setBytes(log.sizeBytes())
+          .setSegments(log.segmentCount())
+          .addAllMembers(running.members().voterNames())
+          .addAllLearners(running.members().learnerNames())
+          .setChange(running.isLeader() ? changes.apply(view.spec().name()) : "")
+          .setRecovery(recovery(log, view));
+      if (running.members().isLearner()) {
+        status.setRole(ReplicaRole.ROLE_LEARNER);
+      }
+      if (!segmentsOf.isEmpty() && segmentsOf.equals(topic)) {
+        addSegments(log, status);
+      }
+      Partition partition = partitions.byGroup(view.spec().name());
+      if (partition != null) {
+        status
+            .setLogStart(partition.logStart())
+            .setCommittedEnd(partition.committedEnd())
+            .setReadableEnd(partition.readableEnd());
+      }
+    }
+    return status.build();
+  }
+
+  private static void addSegments(PartitionLog log, ReplicaStatus.Builder status) {
+    List<SegmentSummary> segments;
+    try {
+      segments = log.segments();
+    } catch (IOException | LogDamagedException e) {
+      // The replica's health already reports corruption, so only omit the segment list.
+      LOG.warn("Failed to list the segments in {}", log.directory(), e);
+      return;
+    }
+    for (SegmentSummary segment : segments) {
+      status.addSegmentList(
+          SegmentStatus.newBuilder()
+              .setBaseOffset(segment.baseOffset())
+              .setNextOffset(segment.nextOffset())
+              .setFirstIndex(segment.firstIndex())
+              .setLastIndex(segment.lastIndex())
+              .setBytes(segment.bytes())
+              .setMaxTimestamp(segment.maxTimestamp())
+              .setFirstLogTime(segment.firstLogTime())
+              .setLastLogTime(segment.lastLogTime())
+              .setClosed(segment.closed()));
+    }
+  }
+
+  private static String recovery(PartitionLog log, ReplicaManager.View view) {
+    String report = log.recovery().oneLine();
+    return view.refilledBecause().isEmpty()
+        ? report
+        : report + "; repaired after: " + view.refilledBecause();
+  }
+
+  private static ReplicaHealth health(StoredHealth health) {
+    return switch (health) {
+      case STORED_DAMAGED -> ReplicaHealth.HEALTH_DAMAGED;
+      case STORED_NO_VOTE, STORED_SUSPECT -> ReplicaHealth.HEALTH_NO_VOTE;
+      case STORED_REPLACED -> ReplicaHealth.HEALTH_REPLACED;
+      case STORED_JOINS -> ReplicaHealth.HEALTH_JOINS;
+      default -> ReplicaHealth.HEALTH_OK;
+    };
+  }
+
+  private static io.millrace.protocol.message.FsyncPolicy fsync(FsyncPolicy policy) {
+    return switch (policy) {
+      case ALWAYS -> io.millrace.protocol.message.FsyncPolicy.FSYNC_ALWAYS;
+      case INTERVAL -> io.millrace.protocol.message.FsyncPolicy.FSYNC_INTERVAL;
+      case OS -> io.millrace.protocol.message.FsyncPolicy.FSYNC_OS;
+    };
+  }
+
+  private static ReplicaRole role(State state) {
+    return switch (state) {
+      case STATE_LEADER, STATE_TRANSFERRING -> ReplicaRole.ROLE_LEADER;
+      case STATE_CANDIDATE -> ReplicaRole.ROLE_CANDIDATE;
+      case STATE_FOLLOWER -> ReplicaRole.ROLE_FOLLOWER;
+      case STATE_ERROR -> ReplicaRole.ROLE_ERROR;
+      default -> ReplicaRole.ROLE_NONE;
+    };
+  }
+
+  @Override
+  public List<Gauge> gauges() {
+    List<Gauge> gauges = new ArrayList<>(server.get().gauges());
+    gauges.add(
+        gauge(
+            "append.inflight.bytes",
+            environment.appendBudget().usedBytes(),
+            environment.appendBudget().limitBytes()));
+    gauges.add(
+        gauge("fetch.response.bytes", fetchBudget.responseBytes(), fetchBudget.maxResponseBytes()));
+    gauges.add(
+        gauge(
+            "groups.bytes",
+            environment.groupBudget().usedBytes(),
+            environment.groupBudget().limitBytes()));
+    gauges.add(gauge("fetch.waiting", fetchBudget.waiting(), fetchBudget.maxWaiting()));
+    gauges.add(gauge("scrub.bytes", replicas.scrubbedBytes(), 0));
+    gauges.add(gauge("scrub.damaged.segments", replicas.scrubbedCorruptSegments(), 0));
+    gauges.add(gauge("clock.off.millis", environment.clock().offMillis(), 0));
+    gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
+    Runtime jvm = Runtime.getRuntime();
+    // Includes uncollected garbage.
+    gauges.add(gauge("jvm.heap.bytes", jvm.totalMemory() - jvm.freeMemory(), jvm.maxMemory()));
+    addRetention(groupRetention.leftMillis(), gauges);
+    environment.counters().snapshot().forEach((name, value) -> gauges.add(gauge(name, value, 0)));
+    return gauges;
+  }
+
+  /** Adds the time until retention overtakes each consumer group, and the minimum (-1 if none). */
+  static void addRetention(Map<String, Long> leftMillis, List<Gauge> gauges) {
+    List<Map.Entry<String, Long>> soonest =
+        leftMillis.entrySet().stream()
+            .sorted(Map.Entry.comparingByValue())
+            .limit(MAX_GROUP_GAUGES)
+            .toList();
+    long first = soonest.isEmpty() ? -1 : soonest.get(0).getValue();
+    gauges.add(gauge(RETENTION_LEFT, first, 0));
+    soonest.forEach(
+        group -> gauges.add(gauge(RETENTION_LEFT + "." + group.getKey(), group.getValue(), 0)));
+  }
+
+  @Override
+  public DiskStatus disk() {
+    return DiskStatus.newBuilder()
+        .setLevel(
+            switch (diskSpace.level()) {
+              case ROOMY -> DiskLevel.DISK_ROOMY;
+              case LOW -> DiskLevel.DISK_LOW;
+              case CRITICAL -> DiskLevel.DISK_CRITICAL;
+            })
+        .setFreeBytes(diskSpace.freeBytes())
+        .setLowBytes(diskSpace.limits().lowBytes())
+        .setCriticalBytes(diskSpace.limits().criticalBytes())
+        .setHangs(!replicas.withHungDisk().isEmpty())
+        .build();
+  }
+
+  @Override
+  public List<Integer> unreachedPeers() {
+    return unreachedPeers.get();
+  }
+
+  @Override
+  public List<PeerFaults> networkFaults() {
+    return NetworkFaultsHandler.toWire(faults.inForce());
+  }
+
+  private static Gauge gauge(String name, long used, long limit) {
+    return Gauge.newBuilder().setName(name).setUsed(used).setLimit(limit).build();
+  }
+}

@@ -1,0 +1,67 @@
+package io.millrace.broker.raft.storage;
+
+import io.millrace.broker.log.Disk;
+import io.millrace.broker.log.DiskFile;
+import io.millrace.protocol.batch.Crc32c;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+
+/**
+ * The header of checkpoint and hard state files. Its layout is the same in every format version.
+ *
+ * <pre>
+ * offset size
+ * 0      4    magic
+ * 4      2    format version
+ * 6      2    low 16 bits of the CRC-32C of bytes 0 to 5
+ * </pre>
+ *
+ * <p>The checksum distinguishes a newer format, which must not be modified, from a flipped bit,
+ * which is repaired from the second copy.
+ */
+final class FileHeader {
+
+  static final int BYTES = 8;
+  static final int NONE = -1;
+  private static final int VERSION_OFFSET = 4;
+  private static final int CHECK_OFFSET = 6;
+
+  private FileHeader() {}
+
+  static void put(ByteBuffer target, int magic, short version) {
+    int start = target.position();
+    target.putInt(magic).putShort(version);
+    target.putShort((short) Crc32c.of(target, start, CHECK_OFFSET));
+  }
+
+  /** Returns the format version, or {@link #NONE} if the header is invalid. */
+  static int parse(ByteBuffer all, int magic) {
+    boolean intact =
+        all.limit() >= BYTES
+            && all.getInt(0) == magic
+            && all.getShort(CHECK_OFFSET) == (short) Crc32c.of(all, 0, CHECK_OFFSET);
+    return intact ? all.getShort(VERSION_OFFSET) : NONE;
+  }
+
+  /** Returns a file's format version, or {@link #NONE} if the file or a valid header is missing. */
+  static int read(Disk disk, Path path, int magic) throws IOException {
+    if (!disk.exists(path)) {
+      return NONE;
+    }
+    try (DiskFile file = disk.open(path, false)) {
+      ByteBuffer start = ByteBuffer.allocate(BYTES);
+      return file.readFully(start, 0) ? parse(start.flip(), magic) : NONE;
+    }
+  }
+
+  static IOException unknownVersion(Path path, int stored, int known) {
+    return new IOException(
+        path
+            + " has format version "
+            + stored
+            + ", but this broker supports version "
+            + known
+            + "; use the newer broker that wrote it");
+  }
+}

@@ -1,0 +1,509 @@
+package io.millrace.broker.raft.storage;
+
+import io.millrace.broker.log.Disk;
+import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.raft.message.GroupRecord;
+import io.millrace.broker.raft.message.StoredHealth;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
+import java.util.function.UnaryOperator;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Persists the {@link HardState} of all replicas of a broker in an append-only journal with two
+ * identical copies, {@code votes.a} and {@code votes.b}.
+ *
+ * <p>Threading: thread-safe. One writer thread commits queued updates together, so simultaneous
+ * elections share fsyncs.
+ *
+ * <p>Durability: each update returns after both copies are fsynced. They are written one after the
+ * other, so a crash can tear only one.
+ *
+ * <p>If a write fails, it and all queued updates throw and are rolled back. <b>Faults are never
+ * rolled back:</b> an unhealthy state or failed log fsync of a known group stays visible in {@link
+ * #state} and is persisted as soon as possible. The file contents are unknown after a failed write,
+ * so updates fail until both copies have been rewritten.
+ */
+public final class HardStateStore implements AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(HardStateStore.class);
+
+  public static final String FILE_A = "votes.a";
+  public static final String FILE_B = "votes.b";
+  public static final short FORMAT_VERSION = HardStateFile.VERSION;
+  private static final String NEW_SUFFIX = ".new";
+
+  /** Delay between attempts to rewrite the files after a failed write. */
+  private static final long RETRY_MILLIS = 1000;
+
+  private record Change(GroupRecord.Builder record, CompletableFuture<Void> durable) {}
+
+  private final Disk disk;
+  private final Path directory;
+  private final int fileBytes;
+  private final Map<String, HardState> states =
+      new HashMap<>(); // Includes queued updates. Guarded by this.
+  private final Map<String, GroupRecord> written =
+      new HashMap<>(); // Durable state. Writer thread only.
+  private final List<Change> queue = new ArrayList<>(); // Guarded by this.
+
+  /** Groups with a fault that is not yet persisted. Guarded by this. */
+  private final Set<String> dirtyGroups = new HashSet<>();
+
+  private final Thread writer;
+  private HardStateFile a;
+  private HardStateFile b;
+  private long sequence;
+  private boolean needsRewrite; // Writer thread only.
+  private String lastError = ""; // Writer thread only.
+  private boolean closed; // Guarded by this.
+
+  private HardStateStore(Disk disk, Path directory, int fileBytes, String threadName) {
+    this.disk = disk;
+    this.directory = directory;
+    this.fileBytes = fileBytes;
+    this.writer = new Thread(this::writeLoop, threadName);
+    this.writer.setDaemon(true);
+  }
+
+  /** Creates an empty store in a newly formatted directory. */
+  public static void create(Disk disk, Path directory) throws IOException {
+    create(disk, directory, HardStateFile.PREALLOCATED_BYTES);
+  }
+
+  static void create(Disk disk, Path directory, int fileBytes) throws IOException {
+    HardStateFile.create(disk, directory.resolve(FILE_A), List.of(), fileBytes).close();
+    HardStateFile.create(disk, directory.resolve(FILE_B), List.of(), fileBytes).close();
+    disk.syncDirectory(directory);
+  }
+
+  /**
+   * Opens the store. A missing, torn or corrupt copy is rebuilt from the other.
+   *
+   * @throws HardStateLostException if both copies are missing or corrupt
+   */
+  public static HardStateStore open(Disk disk, Path directory, int brokerId) throws IOException {
+    return open(disk, directory, brokerId, HardStateFile.PREALLOCATED_BYTES);
+  }
+
+  /** Opens the store with a custom preallocation size, so that tests can force compaction. */
+  static HardStateStore open(Disk disk, Path directory, int brokerId, int fileBytes)
+      throws IOException {
+    HardStateStore store = new HardStateStore(disk, directory, fileBytes, "votes-" + brokerId);
+    store.load();
+    store.writer.start();
+    return store;
+  }
+
+  /** Returns a file's format version, or -1 if it has no valid header. */
+  public static int formatOf(Disk disk, Path path) throws IOException {
+    return FileHeader.read(disk, path, HardStateFile.MAGIC);
+  }
+
+  private void load() throws IOException {
+    Path pathA = directory.resolve(FILE_A);
+    Path pathB = directory.resolve(FILE_B);
+    HardStateFile.Content contentA = HardStateFile.read(disk, pathA);
+    HardStateFile.Content contentB = HardStateFile.read(disk, pathB);
+    if (!contentA.clean() && !contentB.clean()) {
+      throw new HardStateLostException(
+          "both "
+              + pathA
+              + " and "
+              + pathB
+              + " are missing or corrupt, so this broker's replicas could vote twice and"
+              + " must not start");
+    }
+    // A copy with an unclean end has lost at least its last record; the clean one is complete,
+    // except that a clean b can be one write behind a clean a.
+    HardStateFile.Content best =
+        !contentA.clean()
+            ? contentB
+            : !contentB.clean() || contentA.lastSequence() >= contentB.lastSequence()
+                ? contentA
+                : contentB;
+    for (GroupRecord record : best.records()) {
+      sequence = record.getSequence();
+      if (record.getRemoved()) {
+        written.remove(record.getGroup());
+        states.remove(record.getGroup());
+      } else {
+        written.put(record.getGroup(), record);
+        states.put(record.getGroup(), toState(record));
+      }
+    }
+    if (contentA.clean()
+        && contentB.clean()
+        && contentA.end() == contentB.end()
+        && contentA.lastSequence() == contentB.lastSequence()) {
+      a = HardStateFile.open(disk, pathA, contentA);
+      b = HardStateFile.open(disk, pathB, contentB);
+    } else {
+      LOG.warn(
+          "Hard state copies differ ({} and {} bytes, {} and {}); rebuilding both from"
+              + " the newest intact copy",
+          contentA.end(),
+          contentB.end(),
+          contentA.clean() ? "whole" : "torn or corrupt",
+          contentB.clean() ? "whole" : "torn or corrupt");
+      repair(best, best == contentA);
+    }
+  }
+
+  /** Rebuilds the bad copy first, so that one intact copy always exists. */
+  private void repair(HardStateFile.Content good, boolean isA) throws IOException {
+    try {
+      rewrite(written, isA);
+    } catch (NotRewrittenException e) {
+      Path pathA = directory.resolve(FILE_A);
+      Path pathB = directory.resolve(FILE_B);
+      LOG.warn("{}; overwriting {} in place instead", e.getMessage(), isA ? pathB : pathA);
+      HardStateFile.copy(disk, isA ? pathA : pathB, isA ? pathB : pathA);
+      disk.syncDirectory(directory);
+      a = HardStateFile.open(disk, pathA, good);
+      b = HardStateFile.open(disk, pathB, good);
+    }
+  }
+
+  /** Returns a Raft group's state, or {@link HardState#NEW} if the group is unknown. */
+  public synchronized HardState state(String group) {
+    return states.getOrDefault(group, HardState.NEW);
+  }
+
+  /** Returns whether all known faults have been persisted. */
+  public synchronized boolean isSettled() {
+    return dirtyGroups.isEmpty();
+  }
+
+  public synchronized boolean contains(String group) {
+    return states.containsKey(group);
+  }
+
+  public void saveVote(String group, long term, String votedFor) throws IOException {
+    await(change(group, state -> state.withVote(term, votedFor)));
+  }
+
+  public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
+    await(change(group, state -> state.withHealth(health, reason)));
+  }
+
+  /** Records that the log entry at {@code index} is unreadable. */
+  public void saveCorruption(String group, long index, String reason) throws IOException {
+    await(change(group, state -> state.withCorruption(index, reason)));
+  }
+
+  /** Saves the recovery points of several logs together. */
+  public void saveRecoveryPoints(Map<String, SyncMark> points) throws IOException {
+    saveRecoveryPoints(points.keySet(), points::get);
+  }
+
+  /**
+   * Saves the recovery points of logs that are in use.
+   *
+   * @param pointOf evaluated under the store's lock. A value read earlier could overwrite a
+   *     recovery point that a concurrent truncation has lowered.
+   */
+  public void saveRecoveryPoints(Collection<String> groups, Function<String, SyncMark> pointOf)
+      throws IOException {
+    List<CompletableFuture<Void>> all = new ArrayList<>();
+    for (String group : groups) {
+      all.add(change(group, state -> state.withRecoveryPoint(pointOf.apply(group))));
+    }
+    for (CompletableFuture<Void> one : all) {
+      await(one);
+    }
+  }
+
+  /**
+   * Records that a log fsync failed, so that entries after {@code point} are truncated even if a
+   * later process finds them in the page cache. The lowest of several failures applies.
+   */
+  public void saveSyncFailure(String group, SyncMark point) throws IOException {
+    await(
+        change(group, state -> state.withRecoveryPoint(point).withSyncFailedAfter(point.index())));
+  }
+
+  /** Clears the fsync failure after the log has been durably truncated. */
+  public void clearSyncFailure(String group) throws IOException {
+    if (state(group).failedAbove() != null) {
+      await(change(group, state -> state.withSyncFailedAfter(HardState.NO_FAILURE)));
+    }
+  }
+
+  /**
+   * Records that an operator accepts the loss of unrecoverable records from an offset on. Has no
+   * effect on a healthy replica.
+   */
+  public void savePermittedLoss(String group, long fromOffset) throws IOException {
+    CompletableFuture<Void> durable;
+    synchronized (this) {
+      if (state(group).health() == StoredHealth.STORED_OK) {
+        return;
+      }
+      durable = change(group, state -> state.withLossPermittedFrom(fromOffset));
+    }
+    await(durable);
+  }
+
+  /** Deletes the state of a replica that has been permanently removed from this broker. */
+  public void remove(String group) throws IOException {
+    CompletableFuture<Void> durable;
+    synchronized (this) {
+      states.remove(group);
+      durable = enqueue(GroupRecord.newBuilder().setGroup(group).setRemoved(true));
+    }
+    await(durable);
+  }
+
+  private synchronized CompletableFuture<Void> change(String group, UnaryOperator<HardState> step) {
+    HardState state = step.apply(state(group));
+    states.put(group, state);
+    return enqueue(toRecord(group, state));
+  }
+
+  private CompletableFuture<Void> enqueue(GroupRecord.Builder record) {
+    CompletableFuture<Void> durable = new CompletableFuture<>();
+    if (closed) {
+      durable.completeExceptionally(new IOException("the hard state store is closed"));
+    } else {
+      queue.add(new Change(record, durable));
+      notifyAll();
+    }
+    return durable;
+  }
+
+  private static void await(CompletableFuture<Void> durable) throws IOException {
+    try {
+      durable.join();
+    } catch (CompletionException e) {
+      throw new IOException(
+          "cannot persist Raft hard state: " + e.getCause().getMessage(), e.getCause());
+    }
+  }
+
+  private void writeLoop() {
+    List<Change> batch = new ArrayList<>();
+    boolean last = false;
+    while (!last) {
+      synchronized (this) {
+        while (queue.isEmpty() && !closed) {
+          try {
+            boolean retryDue = needsRewrite || !dirtyGroups.isEmpty();
+            wait(retryDue ? RETRY_MILLIS : 0);
+            if (retryDue) {
+              break;
+            }
+          } catch (InterruptedException e) {
+            closed = true;
+          }
+        }
+        last = closed; // A closed store accepts no more updates.
+        for (String group : dirtyGroups) {
+          batch.add(new Change(toRecord(group, state(group)), new CompletableFuture<>()));
+        }
+        batch.addAll(queue);
+        queue.clear();
+      }
+      try {
+        if (!batch.isEmpty() || needsRewrite) {
+          write(batch);
+        }
+        synchronized (this) {
+          dirtyGroups.clear();
+        }
+        batch.forEach(change -> change.durable().complete(null));
+      } catch (IOException | RuntimeException | Error e) {
+        reject(batch, e);
+      }
+      batch.clear();
+    }
+  }
+
+  private void write(List<Change> batch) throws IOException {
+    List<GroupRecord> records = new ArrayList<>(batch.size());
+    Map<String, GroupRecord> all = new HashMap<>(written);
+    for (Change change : batch) {
+      GroupRecord record = change.record().setSequence(sequence + records.size() + 1).build();
+      records.add(record);
+      if (record.getRemoved()) {
+        all.remove(record.getGroup());
+      } else {
+        all.put(record.getGroup(), record);
+      }
+    }
+    ByteBuffer encoded = HardStateFile.encode(records);
+    if (!needsRewrite && a.hasSpaceFor(encoded.remaining()) && b.hasSpaceFor(encoded.remaining())) {
+      needsRewrite = true;
+      sequence += records.size();
+      a.append(encoded);
+      b.append(encoded);
+      needsRewrite = false;
+    } else {
+      rewrite(all, false);
+    }
+    written.clear();
+    written.putAll(all);
+    lastError = "";
+  }
+
+  /** Creating the replacement files failed. The existing files are unchanged. */
+  private static final class NotRewrittenException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    NotRewrittenException(IOException cause) {
+      super("cannot create new hard state files: " + cause.getMessage(), cause);
+    }
+  }
+
+  /** Fails and rolls back the batch and all queued updates, which may depend on it. */
+  private synchronized void reject(List<Change> batch, Throwable cause) {
+    if (!String.valueOf(cause.getMessage()).equals(lastError)) {
+      lastError = String.valueOf(cause.getMessage());
+      LOG.error("Failed to persist Raft hard state: {}", lastError);
+    }
+    List<Change> rejected = new ArrayList<>(batch);
+    rejected.addAll(queue);
+    queue.clear();
+    for (Change change : rejected) {
+      String group = change.record().getGroup();
+      GroupRecord stored = written.get(group);
+      HardState present = states.remove(group);
+      if (stored != null) {
+        HardState before = toState(stored);
+        HardState now = present == null ? before : before.withFaultsOf(present);
+        states.put(group, now);
+        if (now.equals(before)) {
+          dirtyGroups.remove(group);
+        } else {
+          dirtyGroups.add(group);
+        }
+      }
+    }
+    rejected.forEach(change -> change.durable().completeExceptionally(cause));
+  }
+
+  /**
+   * Compacts the journal to one record per group. Both new files are fsynced before either is
+   * renamed, so a full disk changes nothing and a complete copy always exists.
+   */
+  private void rewrite(Map<String, GroupRecord> all, boolean bFirst) throws IOException {
+    List<GroupRecord> records = new ArrayList<>();
+    for (GroupRecord record : all.values()) {
+      records.add(record.toBuilder().setSequence(sequence + records.size() + 1).build());
+    }
+    HardStateFile freshA = null;
+    HardStateFile freshB;
+    try {
+      freshA = HardStateFile.create(disk, temporaryPath(FILE_A), records, fileBytes);
+      freshB = HardStateFile.create(disk, temporaryPath(FILE_B), records, fileBytes);
+    } catch (IOException e) {
+      deleteTemporaryFiles(freshA, e);
+      throw new NotRewrittenException(e);
+    }
+    needsRewrite = true; // Until both renames are durable.
+    sequence += records.size();
+    closeReplaced(a);
+    closeReplaced(b);
+    a = freshA;
+    b = freshB;
+    for (String name : bFirst ? List.of(FILE_B, FILE_A) : List.of(FILE_A, FILE_B)) {
+      disk.rename(temporaryPath(name), directory.resolve(name));
+      disk.syncDirectory(directory);
+    }
+    needsRewrite = false;
+  }
+
+  private static void closeReplaced(HardStateFile old) {
+    try {
+      if (old != null) {
+        old.close();
+      }
+    } catch (IOException e) {
+      LOG.warn("Failed to close a replaced hard state file: {}", e.getMessage());
+    }
+  }
+
+  private Path temporaryPath(String name) {
+    return directory.resolve(name + NEW_SUFFIX);
+  }
+
+  private void deleteTemporaryFiles(HardStateFile freshA, IOException cause) {
+    try {
+      if (freshA != null) {
+        freshA.close();
+      }
+      for (String name : List.of(FILE_A, FILE_B)) {
+        if (disk.exists(temporaryPath(name))) {
+          disk.delete(temporaryPath(name));
+        }
+      }
+    } catch (IOException e) {
+      cause.addSuppressed(e);
+    }
+  }
+
+  private static GroupRecord.Builder toRecord(String group, HardState state) {
+    GroupRecord.Builder record =
+        GroupRecord.newBuilder()
+            .setGroup(group)
+            .setTerm(state.term())
+            .setVotedFor(state.votedFor())
+            .setHealth(state.health())
+            .setReason(state.reason())
+            .setSyncFailedBehind(state.syncFailedAfter() + 1)
+            .setDamagedIndex(state.corruptIndex())
+            .setLossPermittedFrom(state.lossPermittedFrom() + 1);
+    if (state.recoveryPoint() != null) {
+      record
+          .setMarkIndex(state.recoveryPoint().index())
+          .setMarkSegment(state.recoveryPoint().segmentFirstIndex())
+          .setMarkPosition(state.recoveryPoint().position());
+    }
+    return record;
+  }
+
+  private static HardState toState(GroupRecord record) {
+    SyncMark point =
+        record.getMarkIndex() == 0
+            ? null
+            : new SyncMark(
+                record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
+    return new HardState(
+        record.getTerm(),
+        record.getVotedFor(),
+        record.getHealth(),
+        record.getReason(),
+        point,
+        record.getSyncFailedBehind() - 1,
+        record.getDamagedIndex(),
+        record.getLossPermittedFrom() - 1);
+  }
+
+  /** Writes the queued updates and closes the files. */
+  @Override
+  public void close() throws IOException {
+    synchronized (this) {
+      closed = true;
+      notifyAll();
+    }
+    try {
+      writer.join(10_000);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    a.close();
+    b.close();
+  }
+}

@@ -1,0 +1,179 @@
+package io.millrace.broker.replica;
+
+import io.millrace.broker.cluster.Balancer;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeaderMover;
+import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.raft.Replica;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.function.IntPredicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Transfers partition leadership to other brokers. A transfer first rejects new writes and drains
+ * those in flight. Otherwise a failed transfer could reject one batch and then accept the same
+ * producer's next batch.
+ *
+ * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
+ * leader, because heartbeats need no disk.
+ *
+ * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
+ */
+public final class LeaderTransfers implements AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(LeaderTransfers.class);
+
+  private static final long DRAIN_MILLIS = 3000;
+  private static final long POLL_MILLIS = 5;
+
+  /** Exceeds the drain timeout, so that transfers of one partition do not overlap. */
+  private static final long CHECK_MILLIS = DRAIN_MILLIS + 1000;
+
+  private final int brokerId;
+  private final LocalPartitions partitions;
+  private final ReplicaManager replicas;
+  private final IntPredicate canLead;
+  private final ScheduledExecutorService worker;
+
+  public LeaderTransfers(
+      int brokerId, LocalPartitions partitions, ReplicaManager replicas, IntPredicate canLead) {
+    this.brokerId = brokerId;
+    this.partitions = partitions;
+    this.replicas = replicas;
+    this.canLead = canLead;
+    this.worker =
+        Executors.newSingleThreadScheduledExecutor(
+            task -> {
+              Thread thread = new Thread(task, "leader-transfers-" + brokerId);
+              thread.setDaemon(true);
+              return thread;
+            });
+  }
+
+  public void start() {
+    worker.scheduleWithFixedDelay(
+        this::transferIfDiskHung, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+  }
+
+  private void transferIfDiskHung() {
+    if (replicas.withHungDisk().isEmpty()) {
+      return;
+    }
+    Replica metadata = replicas.running(MetadataGroup.NAME);
+    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, false);
+    if (to != null) {
+      metadata.transferLeadership(to);
+    }
+    int led = beginTransfers(false).size();
+    if (led > 0) {
+      LOG.warn("The disk is hung; transferring leadership of {} partitions", led);
+    }
+  }
+
+  public CompletableFuture<LeaderMover.Answer> move(Balancer.Move move) {
+    LeaderDirectory.Key key = move.key();
+    Partition partition = partitions.find(key.topicId(), key.partition());
+    Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
+    if (partition == null || replica == null || partition.leadingTerm() == 0) {
+      return CompletableFuture.completedFuture(
+          new LeaderMover.Answer(false, "broker " + brokerId + " does not lead " + key));
+    }
+    if (!canLead.test(move.to())) {
+      return CompletableFuture.completedFuture(
+          new LeaderMover.Answer(
+              false,
+              "broker "
+                  + move.to()
+                  + " is not connected to "
+                  + brokerId
+                  + ", or its disk is hung"));
+    }
+    if (!replica.canTransferTo(move.to())) {
+      return CompletableFuture.completedFuture(
+          new LeaderMover.Answer(
+              false, "the replica on broker " + move.to() + " is lagging or offline"));
+    }
+    return transfer(partition, replica, move.to());
+  }
+
+  private CompletableFuture<LeaderMover.Answer> transfer(
+      Partition partition, Replica replica, int to) {
+    return partition
+        .closeForTransfer()
+        .orTimeout(DRAIN_MILLIS, TimeUnit.MILLISECONDS)
+        .handleAsync(
+            (drained, failure) -> {
+              // With a hung disk the drain may never finish. The in-flight batches have long been
+              // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
+              boolean ready = failure == null || !replicas.withHungDisk().isEmpty();
+              if (ready && replica.transferLeadership(to)) {
+                return new LeaderMover.Answer(true, "");
+              }
+              partition.reopenAfterNoTransfer();
+              return new LeaderMover.Answer(
+                  false,
+                  failure == null
+                      ? "the Raft group rejected the transfer"
+                      : "in-flight batches were not committed within " + DRAIN_MILLIS + " ms");
+            },
+            worker);
+  }
+
+  /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
+  public void transferAll(long maxMillis) throws InterruptedException {
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
+    List<Partition> led = beginTransfers(true);
+    while (led.stream().anyMatch(p -> p.leadingTerm() != 0) && System.nanoTime() < deadline) {
+      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+    }
+    long kept = led.stream().filter(p -> p.leadingTerm() != 0).count();
+    LOG.info("Transferred leadership of {} of {} partitions", led.size() - kept, led.size());
+  }
+
+  /**
+   * Starts a transfer for every led partition that has a successor, and returns those partitions.
+   */
+  private List<Partition> beginTransfers(boolean canVote) {
+    List<Partition> led = new ArrayList<>();
+    for (Partition partition : partitions.all()) {
+      Replica replica =
+          replicas.running(
+              ReplicaId.groupName(partition.id().topicId(), partition.id().partition()));
+      Integer to = replica == null || !replica.isLeader() ? null : successor(replica, canVote);
+      if (to != null) {
+        transfer(partition, replica, to);
+        led.add(partition);
+      }
+    }
+    return led;
+  }
+
+  /**
+   * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry.
+   *
+   * @param canVote whether this broker can vote in the election
+   * @return the broker id, or null if no voter could be elected
+   */
+  private Integer successor(Replica replica, boolean canVote) {
+    List<Integer> members = replica.memberBrokers();
+    List<Integer> voters = members.stream().filter(b -> b != brokerId && canLead.test(b)).toList();
+    List<Integer> candidates = voters.stream().filter(replica::canTransferTo).toList();
+    return candidates.isEmpty() || voters.size() + (canVote ? 1 : 0) <= members.size() / 2
+        ? null
+        : candidates.get(ThreadLocalRandom.current().nextInt(candidates.size()));
+  }
+
+  @Override
+  public void close() {
+    worker.shutdownNow();
+  }
+}

@@ -1,0 +1,356 @@
+package io.millrace.broker.replica;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.ReplicaDirectories;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LocalReplicas;
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.PartitionSettings;
+import io.millrace.broker.raft.PeerIds;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.LeaderHint;
+import io.millrace.protocol.message.TopicSettings;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.function.Consumer;
+
+/**
+ * Creates and removes this broker's partition replicas for the reconciler, and looks up the {@link
+ * Partition} that serves a request. A restarted replica gets a new {@code Partition}.
+ *
+ * <p>Threading: the {@link LocalReplicas} methods run on the reconciler thread. Lookups are
+ * thread-safe.
+ */
+public final class LocalPartitions implements LocalReplicas, PartitionLookup {
+
+  /** Directories are created in parallel so that the file system can combine their fsyncs. */
+  private static final int CREATE_THREADS = 8;
+
+  private final int brokerId;
+  private final String clusterId;
+  private final ReplicaDirectories directories;
+  private final ReplicaManager replicas;
+  private final HardStateStore hardState;
+  private final PartitionEnvironment environment;
+  private final LeaderDirectory leaders;
+  private final MetadataService metadata;
+  private final Map<LeaderDirectory.Key, Partition> serving = new ConcurrentHashMap<>();
+  private final Map<String, ReplicaId> started = new ConcurrentHashMap<>();
+  private final Map<String, String> topicNames = new ConcurrentHashMap<>();
+  private volatile Consumer<String> changed = group -> {};
+
+  public LocalPartitions(
+      int brokerId,
+      String clusterId,
+      ReplicaDirectories directories,
+      ReplicaManager replicas,
+      HardStateStore hardState,
+      PartitionEnvironment environment,
+      LeaderDirectory leaders,
+      MetadataService metadata) {
+    this.brokerId = brokerId;
+    this.clusterId = clusterId;
+    this.directories = directories;
+    this.replicas = replicas;
+    this.hardState = hardState;
+    this.environment = environment;
+    this.leaders = leaders;
+    this.metadata = metadata;
+  }
+
+  @Override
+  public Partition find(UUID topicId, int partition) {
+    return serving.get(new LeaderDirectory.Key(topicId, partition));
+  }
+
+  /**
+   * Builds the error for a partition that is not served here, with a leader hint if one is known.
+   */
+  @Override
+  public ErrorInfo explainMissing(UUID topicId, int partition) {
+    TopicEntry topic = metadata.state().topic(topicId);
+    if (topic == null) {
+      return ErrorCode.UNKNOWN_TOPIC.toInfo(
+          "topic id " + topicId + " is unknown: the topic was deleted or never existed");
+    }
+    if (topic.partition(partition) == null) {
+      return ErrorCode.UNKNOWN_PARTITION.toInfo(
+          "topic "
+              + topic.name()
+              + " has partitions 0 to "
+              + (topic.partitions().size() - 1)
+              + ", not "
+              + partition);
+    }
+    LeaderDirectory.Leader leader = leaders.leader(topicId, partition);
+    if (topic.partition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
+      return ErrorCode.NOT_READY.toInfo(
+          topic.name()
+              + "-"
+              + partition
+              + " has no known leader and is offline on broker "
+              + brokerId
+              + "; see `cluster status`");
+    }
+    return ErrorCode.NOT_LEADER
+        .toInfo(topic.name() + "-" + partition + " is not led by broker " + brokerId)
+        .toBuilder()
+        .setLeader(LeaderHint.newBuilder().setBrokerId(leader.broker()).setTerm(leader.term()))
+        .build();
+  }
+
+  /** Returns the topic name of a Raft group, or null if the group is not a local partition. */
+  public String topicOf(String groupName) {
+    return topicNames.get(groupName);
+  }
+
+  @Override
+  public Collection<Partition> all() {
+    return List.copyOf(serving.values());
+  }
+
+  /** Returns the partition of a Raft group, or null if its replica is not running. */
+  public Partition byGroup(String groupName) {
+    ReplicaId id = idOf(groupName);
+    return id == null ? null : find(id.topicId(), id.partition());
+  }
+
+  @Override
+  public Set<ReplicaId> running() {
+    return new TreeSet<>(started.values());
+  }
+
+  @Override
+  public Set<ReplicaId> directories() {
+    try {
+      return directories.all();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  @Override
+  public DirectoryState directory(ReplicaId id) {
+    try {
+      return directories.state(id);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  @Override
+  public void createDirectory(ReplicaId id) throws IOException {
+    if (id.idx() > 0) {
+      // Persist this first. Otherwise the empty directory would look like an initial voter's.
+      hardState.saveHealth(
+          id.groupName(),
+          StoredHealth.STORED_JOINS,
+          "joining the partition; the log has not been copied yet");
+    }
+    directories.create(id);
+  }
+
+  @Override
+  public Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids) {
+    Map<ReplicaId, Exception> failures = new ConcurrentHashMap<>();
+    ExecutorService threads = Executors.newFixedThreadPool(Math.min(ids.size(), CREATE_THREADS));
+    try {
+      List<CompletableFuture<Void>> all = new ArrayList<>();
+      for (ReplicaId id : ids) {
+        all.add(CompletableFuture.runAsync(() -> createOne(id, failures), threads));
+      }
+      all.forEach(CompletableFuture::join);
+    } finally {
+      threads.shutdown();
+    }
+    return failures;
+  }
+
+  private void createOne(ReplicaId id, Map<ReplicaId, Exception> failures) {
+    try {
+      createDirectory(id);
+    } catch (IOException | RuntimeException e) {
+      failures.put(id, e);
+    }
+  }
+
+  @Override
+  public void start(Start replica) {
+    ReplicaId id = replica.id();
+    started.put(id.groupName(), id);
+    topicNames.put(id.groupName(), replica.topic());
+    replicas.start(
+        specOf(replica),
+        new PartitionFactory(
+            new PartitionId(id.topicId(), id.partition(), replica.topic()),
+            PartitionSettings.of(
+                    replica.settings().getMaxRecordBytes(), replica.settings().getFsync())
+                .withMaxPartitionBytes(replica.settings().getMaxPartitionBytes()),
+            environment,
+            leaders,
+            serving,
+            () -> changed.accept(id.groupName())));
+  }
+
+  /**
+   * Sets a listener that receives the Raft group name when a log start offset advances or a segment
+   * rolls. It runs on Raft threads.
+   */
+  void onChange(Consumer<String> listener) {
+    changed = listener;
+  }
+
+  /** Returns the local replica of a Raft group, or null if none was started. */
+  public ReplicaId idOf(String groupName) {
+    return started.get(groupName);
+  }
+
+  /**
+   * Returns all started replicas by Raft group name, including those that are currently offline.
+   */
+  Map<String, ReplicaId> startedByGroup() {
+    return Map.copyOf(started);
+  }
+
+  private ReplicaSpec specOf(Start replica) {
+    ReplicaId id = replica.id();
+    List<PeerId> initialVoters =
+        replica.founders().stream().map(voter -> PeerIds.of(voter, 0)).toList();
+    return new ReplicaSpec(
+        id.groupName(),
+        id.groupName(),
+        directories.of(id),
+        new LogIdentity(clusterId, id.topicId(), id.partition()),
+        logConfig(replica.settings()),
+        PeerIds.of(brokerId, id.idx()),
+        initialVoters);
+  }
+
+  static LogConfig logConfig(TopicSettings settings) {
+    FsyncPolicy policy =
+        switch (settings.getFsync()) {
+          case FSYNC_INTERVAL -> FsyncPolicy.INTERVAL;
+          case FSYNC_OS -> FsyncPolicy.OS;
+          default -> FsyncPolicy.ALWAYS;
+        };
+    return new LogConfig(
+        policy,
+        settings.getFsyncIntervalMillis(),
+        settings.getSegmentBytes(),
+        settings.getSegmentMillis());
+  }
+
+  @Override
+  public void stopAndSetAside(ReplicaId id) throws IOException {
+    stop(id);
+    directories.setAside(id);
+    forget(id);
+  }
+
+  @Override
+  public void stopAndDelete(ReplicaId id) throws IOException {
+    stop(id);
+    directories.deleteAll(id);
+    forget(id);
+  }
+
+  private void stop(ReplicaId id) {
+    Partition partition = find(id.topicId(), id.partition());
+    if (partition != null && metadata.state().topic(id.topicId()) == null) {
+      partition.removed();
+    } else if (partition != null) {
+      partition.shutDown(); // The topic still exists, so redirect clients to other replicas.
+    }
+    replicas.stop(id.groupName()).join();
+  }
+
+  /**
+   * Deletes the hard state. This comes last because, on a full disk, the update may succeed only
+   * after the log files are deleted.
+   */
+  private void forget(ReplicaId id) throws IOException {
+    hardState.remove(id.groupName());
+    started.remove(id.groupName());
+    topicNames.remove(id.groupName());
+  }
+
+  @Override
+  public void discard(ReplicaId id) throws IOException {
+    if (directories.state(id) == DirectoryState.FOREIGN) {
+      // A newer replica owns the directory. Only finish any interrupted deletion.
+      directories.deleteMoved(id);
+      return;
+    }
+    stop(id);
+    directories.moveToDelete(id);
+    directories.deleteMoved(id);
+    forget(id);
+  }
+
+  @Override
+  public boolean recreateLost(ReplicaId id) throws IOException {
+    if (!hardState.contains(id.groupName())) {
+      return false;
+    }
+    if (hardState.state(id.groupName()).health() != StoredHealth.STORED_JOINS) {
+      hardState.saveHealth(
+          id.groupName(),
+          StoredHealth.STORED_NO_VOTE,
+          "the replica directory or its identity file was missing or corrupt");
+    }
+    directories.create(id);
+    return true;
+  }
+
+  @Override
+  public boolean isLedElsewhere(ReplicaId id) {
+    int leader = leaders.leader(id.topicId(), id.partition()).broker();
+    return leader != 0 && leader != brokerId;
+  }
+
+  @Override
+  public void markNotStarted(ReplicaId id, String topic, String reason) {
+    topicNames.put(id.groupName(), topic);
+    replicas.markNotStarted(
+        new ReplicaSpec(
+            id.groupName(),
+            id.groupName(),
+            directories.of(id),
+            new LogIdentity(clusterId, id.topicId(), id.partition()),
+            new LogConfig(FsyncPolicy.ALWAYS, 0, LogConfig.DEFAULT_SEGMENT_BYTES),
+            PeerIds.of(brokerId, id.idx()),
+            List.of()),
+        reason);
+  }
+
+  @Override
+  public void forgetNotStarted(ReplicaId id) {
+    if (replicas.forgetNotStarted(id.groupName())) {
+      topicNames.remove(id.groupName());
+    }
+  }
+}

@@ -1,0 +1,202 @@
+package io.millrace.broker.replica;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.PeerLinks;
+import io.millrace.broker.cluster.Balancer;
+import io.millrace.broker.cluster.GroupKey;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeaderMover;
+import io.millrace.broker.cluster.LedGroups;
+import io.millrace.broker.cluster.MemberName;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.raft.GroupMembers;
+import io.millrace.broker.raft.PeerIds;
+import io.millrace.broker.raft.Replica;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.IntPredicate;
+import java.util.stream.Collectors;
+
+/** Gives the membership driver access to the Raft groups on this broker. Thread-safe. */
+public final class LocalRaftGroups implements LedGroups {
+
+  private final int brokerId;
+  private final ReplicaManager replicas;
+  private final PartitionLookup partitions;
+  private final PeerLinks links;
+  private final LeaderMover mover;
+  private final IntPredicate canLead;
+  private volatile Map<String, String> progress = Map.of();
+  private volatile boolean metadataMembersFrozen;
+
+  /**
+   * The {@code canLead} predicate tests whether another broker is up and its disk is responsive.
+   */
+  public LocalRaftGroups(
+      int brokerId,
+      ReplicaManager replicas,
+      PartitionLookup partitions,
+      PeerLinks links,
+      LeaderMover mover,
+      IntPredicate canLead) {
+    this.brokerId = brokerId;
+    this.replicas = replicas;
+    this.partitions = partitions;
+    this.links = links;
+    this.mover = mover;
+    this.canLead = canLead;
+  }
+
+  /**
+   * Suspends membership changes of the metadata group during unsafe recovery, while its assignment
+   * still lists the lost replicas.
+   */
+  public void freezeMetadataMembers(boolean frozen) {
+    metadataMembersFrozen = frozen;
+  }
+
+  @Override
+  public Led led(GroupKey key) {
+    if (key.isMetadata() && metadataMembersFrozen) {
+      return null;
+    }
+    Replica replica = replicas.running(key.groupName());
+    GroupMembers members = replica == null ? null : replica.groupMembers();
+    // A leader without quorum contact may have been deposed.
+    if (members == null || members.settled() && !replica.hasQuorumContact()) {
+      return null;
+    }
+    return new Led(
+        nameOf(replica.spec().self()),
+        members.term(),
+        members.index(),
+        members.entryTerm(),
+        members.settled(),
+        names(members.voters()),
+        names(members.learners()));
+  }
+
+  private static MemberName nameOf(PeerId peer) {
+    return new MemberName(PeerIds.brokerOf(peer), peer.getIdx());
+  }
+
+  private static Set<MemberName> names(Collection<PeerId> peers) {
+    return peers.stream()
+        .map(LocalRaftGroups::nameOf)
+        .collect(Collectors.toCollection(TreeSet::new));
+  }
+
+  private static List<PeerId> peers(Collection<MemberName> names) {
+    return names.stream().map(name -> PeerIds.of(name.broker(), name.idx())).toList();
+  }
+
+  @Override
+  public CompletableFuture<List<Answer>> ask(GroupKey key, Collection<Integer> brokers) {
+    List<CompletableFuture<Answer>> requests = new ArrayList<>();
+    for (int broker : brokers) {
+      requests.add(
+          links
+              .replicaState(broker, key.groupName())
+              .handle((state, failure) -> failure == null ? toMemberState(state) : null));
+    }
+    return CompletableFuture.allOf(requests.toArray(CompletableFuture[]::new))
+        .thenApply(
+            all ->
+                requests.stream()
+                    .map(CompletableFuture::join)
+                    .filter(response -> response != null)
+                    .toList());
+  }
+
+  private static Answer toMemberState(ReplicaStateResponse state) {
+    if (state.getContext().hasError() || !state.getPresent() || state.getReplica().isEmpty()) {
+      return null;
+    }
+    return new Answer(
+        nameOf(PeerIds.parse(state.getReplica())),
+        state.getVotes(),
+        state.getMembersIndex(),
+        state.getMembersTerm());
+  }
+
+  @Override
+  public CompletableFuture<String> change(
+      GroupKey key, Collection<MemberName> voters, Collection<MemberName> learners) {
+    CompletableFuture<String> outcome = new CompletableFuture<>();
+    Replica replica = replicas.running(key.groupName());
+    if (replica == null) {
+      outcome.complete("the replica has stopped");
+    } else {
+      replica
+          .members()
+          .change(
+              peers(voters),
+              peers(learners),
+              failure -> outcome.complete(failure == null ? "" : failure));
+    }
+    return outcome;
+  }
+
+  @Override
+  public void nudge(GroupKey key) {
+    Partition partition = partitions.find(key.topicId(), key.partition());
+    if (partition != null) {
+      partition.nudge();
+    }
+  }
+
+  @Override
+  public boolean couldLead(GroupKey key, int broker) {
+    Replica replica = replicas.running(key.groupName());
+    return replica != null && canLead.test(broker) && replica.canTransferTo(broker);
+  }
+
+  @Override
+  public CompletableFuture<String> moveLeader(GroupKey key, int toBroker) {
+    if (!key.isMetadata()) {
+      return mover
+          .move(
+              new Balancer.Move(
+                  new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, toBroker))
+          .handle(
+              (response, failure) ->
+                  failure != null
+                      ? String.valueOf(failure)
+                      : response.begun() ? "" : response.reason());
+    }
+    Replica replica = replicas.running(key.groupName());
+    return CompletableFuture.completedFuture(
+        replica != null && replica.transferLeadership(toBroker)
+            ? ""
+            : "the metadata group rejected the transfer");
+  }
+
+  @Override
+  public void goOnAlone(GroupKey key, MemberName self) {
+    Replica replica = replicas.running(key.groupName());
+    if (replica == null) {
+      replicas.forceStart(key.groupName());
+    } else if (nameOf(replica.spec().self()).equals(self)) {
+      replica.becomeOnlyMember();
+    }
+  }
+
+  @Override
+  public void show(Map<GroupKey, String> newProgress) {
+    progress =
+        newProgress.entrySet().stream()
+            .collect(Collectors.toMap(e -> e.getKey().groupName(), Map.Entry::getValue));
+  }
+
+  /** Returns the status of a group's membership change, or an empty string if there is none. */
+  public String progress(String group) {
+    return progress.getOrDefault(group, "");
+  }
+}

@@ -1,0 +1,213 @@
+package io.millrace.broker.replica;
+
+import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.config.RetentionTimes;
+import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.Retention;
+import io.millrace.broker.raft.DeleteDelay;
+import io.millrace.broker.raft.Replica;
+import io.millrace.protocol.message.TopicSettings;
+import java.io.IOException;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Enforces retention, periodically and whenever a log changes. Leaders advance the replicated log
+ * start offset according to the topic's limits. Every replica then deletes its segments below that
+ * offset. Each check also applies the current topic settings. A failed check is retried at the next
+ * interval.
+ *
+ * <p>Threading: checks run on one dedicated thread. {@link #wake} is thread-safe and non-blocking.
+ */
+public final class RetentionManager implements AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(RetentionManager.class);
+
+  /** Files awaiting deletion may occupy 1/20 of a partition's size limit. */
+  private static final int PENDING_DELETE_DIVISOR = 20;
+
+  /** Metadata log retained for lagging brokers. Brokers that are further behind must resync. */
+  private static final long METADATA_BYTES = 64L << 20;
+
+  private static final long METADATA_BYTES_WHEN_LOW = 1;
+
+  private static final long CLOSE_MILLIS = 10_000;
+
+  private final LocalPartitions partitions;
+  private final ReplicaManager replicas;
+  private final MetadataService metadata;
+  private final RetentionTimes times;
+  private final Supplier<DiskSpace.Level> diskLevel;
+  private final ScheduledThreadPoolExecutor thread;
+  private final StalledLeaderDetector stalledLeaders = new StalledLeaderDetector();
+  private final Set<String> woken = ConcurrentHashMap.newKeySet();
+
+  /** Raft groups with a file deletion due before the next periodic check. */
+  private final Set<String> due = ConcurrentHashMap.newKeySet();
+
+  /** The last error per replica, to avoid logging it repeatedly. */
+  private final Map<String, String> failures = new ConcurrentHashMap<>();
+
+  public RetentionManager(
+      int brokerId,
+      LocalPartitions partitions,
+      ReplicaManager replicas,
+      MetadataService metadata,
+      RetentionTimes times,
+      Supplier<DiskSpace.Level> diskLevel) {
+    this.partitions = partitions;
+    this.replicas = replicas;
+    this.metadata = metadata;
+    this.times = times;
+    this.diskLevel = diskLevel;
+    this.thread =
+        new ScheduledThreadPoolExecutor(
+            1,
+            task -> {
+              Thread created = new Thread(task, "retention-" + brokerId);
+              created.setDaemon(true);
+              return created;
+            });
+    thread.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
+    thread.setRemoveOnCancelPolicy(true);
+  }
+
+  public void start() {
+    partitions.onChange(this::wake);
+    thread.scheduleWithFixedDelay(
+        this::checkAll, times.checkMillis(), times.checkMillis(), TimeUnit.MILLISECONDS);
+  }
+
+  private void checkAll() {
+    partitions.startedByGroup().forEach(this::checkPartition);
+    checkMetadata();
+  }
+
+  /** Trims the metadata log, whose entire state is also in its checkpoints. */
+  private void checkMetadata() {
+    Replica replica = replicas.running(MetadataGroup.NAME);
+    if (replica == null) {
+      return;
+    }
+    try {
+      boolean hasSpace = diskLevel.get() == DiskSpace.Level.ROOMY;
+      replica.retainNewest(
+          hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
+          new DeleteDelay(times.deleteDelayMillis(), hasSpace ? METADATA_BYTES / 4 : 0),
+          () -> wake(MetadataGroup.NAME));
+      failures.remove(MetadataGroup.NAME);
+    } catch (IOException | RuntimeException | Error e) {
+      failed(MetadataGroup.NAME, e);
+    }
+  }
+
+  /** Schedules an immediate check of one Raft group. */
+  void wake(String group) {
+    scheduleCheck(woken, group, 0);
+  }
+
+  /** Schedules a check unless the group is already in {@code waiting}. */
+  private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
+    if (!waiting.add(group)) {
+      return;
+    }
+    try {
+      thread.schedule(
+          () -> {
+            waiting.remove(group);
+            ReplicaId id = partitions.idOf(group);
+            if (id != null) {
+              checkPartition(group, id);
+            } else if (group.equals(MetadataGroup.NAME)) {
+              checkMetadata();
+            }
+          },
+          delayMillis,
+          TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException e) {
+      LOG.debug("Skipping the retention check of {} during shutdown", group, e);
+    }
+  }
+
+  private void checkPartition(String group, ReplicaId id) {
+    try {
+      Partition partition = partitions.byGroup(group);
+      Replica replica = replicas.running(group);
+      TopicEntry topic = metadata.state().topic(id.topicId());
+      if (partition == null || replica == null || topic == null) {
+        return;
+      }
+      if (stalledLeaders.shouldStepDown(
+          group, partition.waitsForRoom(), replica.appliedIndex(), System.nanoTime())) {
+        replica.stepDownAndRestart(
+            "a majority of the replicas has no disk space for the uncommitted records");
+        return;
+      }
+      if (!replica.verifyLogStart()) {
+        partition.beginAsHere();
+      }
+      TopicSettings settings = topic.settings();
+      replica.log().prefix().segmentLimits(settings.getSegmentBytes(), settings.getSegmentMillis());
+      partition.limitBytes(settings.getMaxPartitionBytes());
+      partition.retain(new Retention(settings.getRetentionMillis(), settings.getRetentionBytes()));
+      long dueMillis =
+          replica.deleteBelow(
+              partition.logStart(),
+              delayFor(settings, times.deleteDelayMillis(), diskLevel.get()),
+              () -> wake(group));
+      if (dueMillis < times.checkMillis()) {
+        scheduleCheck(due, group, dueMillis);
+      }
+      failures.remove(group);
+    } catch (IOException | RuntimeException | Error e) {
+      failed(group, e);
+    }
+  }
+
+  private void failed(String group, Throwable cause) {
+    String reason = String.valueOf(cause.getMessage());
+    if (!reason.equals(failures.put(group, reason))) {
+      LOG.warn("{}: retention check failed and will be retried: {}", group, reason, cause);
+    }
+  }
+
+  static DeleteDelay delayFor(
+      TopicSettings settings, long deleteDelayMillis, DiskSpace.Level level) {
+    if (level != DiskSpace.Level.ROOMY) {
+      return new DeleteDelay(deleteDelayMillis, 0); // Free the space as soon as possible.
+    }
+    // Use the smaller limit. Validation ensures that this is the retention size if both are set.
+    long limit =
+        settings.getRetentionBytes() == 0
+            ? settings.getMaxPartitionBytes()
+            : settings.getRetentionBytes();
+    return new DeleteDelay(
+        deleteDelayMillis, limit == 0 ? Long.MAX_VALUE : limit / PENDING_DELETE_DIVISOR);
+  }
+
+  /** Stops the thread, waiting up to ten seconds for a running check. */
+  @Override
+  public void close() {
+    partitions.onChange(group -> {});
+    thread.shutdown();
+    try {
+      if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
+        LOG.warn(
+            "Retention is still deleting files after {} ms; continuing shutdown", CLOSE_MILLIS);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+}

@@ -1,0 +1,85 @@
+package io.millrace.broker.replica.repair;
+
+import io.millrace.broker.log.EpochTable;
+import io.millrace.broker.log.SegmentRepair.Gap;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.TermStart;
+import java.util.List;
+
+/**
+ * The state of a replica's log on another broker.
+ *
+ * @param present whether the broker has the replica; if false, the other fields are undefined
+ * @param voting whether the replica participates in Raft
+ * @param intact whether the log is free of known gaps, although it may have lost its tail
+ * @param term the latest term the replica has seen
+ * @param leader whether it is the leader and has applied an entry of its term
+ * @param firstOffset offset of the first record at or after {@code firstIndex}
+ * @param lastIndex index of the last entry; on a leader, including entries not yet written
+ * @param lastTerm term of the last written entry, or 0
+ * @param corrupt the unreadable ranges in ascending order
+ * @param joining whether the replica is new and not yet a member
+ * @param logEndOffset the offset after the last readable record
+ */
+record PeerLog(
+    int broker,
+    boolean present,
+    boolean voting,
+    boolean intact,
+    long term,
+    boolean leader,
+    long firstIndex,
+    long firstOffset,
+    long lastIndex,
+    long lastTerm,
+    EpochTable terms,
+    List<Gap> corrupt,
+    boolean joining,
+    long logEndOffset) {
+
+  PeerLog {
+    corrupt = List.copyOf(corrupt);
+  }
+
+  static PeerLog of(int broker, ReplicaStateResponse response) {
+    return new PeerLog(
+        broker,
+        response.getPresent(),
+        response.getVotes(),
+        response.getWhole(),
+        response.getTerm(),
+        response.getLeads(),
+        response.getFirstIndex(),
+        response.getFirstOffset(),
+        response.getLastIndex(),
+        response.getLastTerm(),
+        EpochTable.of(
+            response.getTermsList().stream().mapToLong(TermStart::getTerm).toArray(),
+            response.getTermsList().stream().mapToLong(TermStart::getFirstIndex).toArray()),
+        response.getDamagedList().stream()
+            .map(
+                range ->
+                    new Gap(
+                        range.getFirstIndex(),
+                        range.getNextIndex(),
+                        range.getFirstOffset(),
+                        range.getNextOffset()))
+            .toList(),
+        response.getJoins(),
+        response.getLogEnd());
+  }
+
+  /**
+   * Returns whether the entries in {@code [first, next)} are present and not known to be corrupt.
+   */
+  boolean canRead(long first, long next) {
+    return firstIndex <= first
+        && next <= lastIndex + 1
+        && corrupt.stream().noneMatch(gap -> gap.firstIndex() < next && first < gap.nextIndex());
+  }
+
+  /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
+  boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
+    return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;
+  }
+}

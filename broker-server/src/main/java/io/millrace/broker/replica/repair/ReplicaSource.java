@@ -1,0 +1,264 @@
+package io.millrace.broker.replica.repair;
+
+import io.millrace.broker.log.DamagedLog;
+import io.millrace.broker.log.Disk;
+import io.millrace.broker.log.EpochTable;
+import io.millrace.broker.log.SegmentRepair;
+import io.millrace.broker.log.StoredEntries;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.protocol.message.EntryRange;
+import io.millrace.protocol.message.PartitionDigestsRequest;
+import io.millrace.protocol.message.PartitionDigestsResponse;
+import io.millrace.protocol.message.ReplicaCheckpointRequest;
+import io.millrace.protocol.message.ReplicaFetchRequest;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.TermStart;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/**
+ * Serves log state, entries and checkpoints to brokers that are repairing a replica. Checksums are
+ * verified before entries are sent. All public methods return null if the log is not open.
+ *
+ * <p>Threading: thread-safe; blocks on disk reads.
+ */
+public final class ReplicaSource {
+
+  /** Maximum response size. A single larger entry is still sent. */
+  private static final int MAX_BYTES = 4 << 20;
+
+  /** Maximum number of checkpoints cached between the parts of a transfer. */
+  static final int MAX_CACHED_CHECKPOINTS = 4;
+
+  /**
+   * An open log and the status of its replica.
+   *
+   * @param replica the replica's peer id
+   * @param joining whether the replica is new and not yet a member
+   * @param membersIndex index of the latest configuration entry, or 0 if unknown
+   * @param voting whether the replica participates in Raft
+   * @param intact whether the log is free of known gaps
+   * @param leaderTerm the term in which the replica is the confirmed leader, or 0
+   * @param lastIndex index of the last entry; on a leader, including entries not yet written
+   * @param onFailure called when an entry cannot be read
+   */
+  public record Source(
+      String replica,
+      boolean joining,
+      long membersIndex,
+      long membersTerm,
+      StoredEntries log,
+      boolean voting,
+      boolean intact,
+      long term,
+      long leaderTerm,
+      long lastIndex,
+      Consumer<Exception> onFailure) {}
+
+  /** Stored batches, or {@code changed} if the log or leadership no longer matches the request. */
+  public record Entries(boolean changed, List<ByteBuffer> batches) {
+
+    static final Entries CHANGED = new Entries(true, List.of());
+  }
+
+  /** A part of a serialized checkpoint. The index is 0 if the checkpoint does not exist. */
+  public record CheckpointPart(long index, int totalBytes, ByteBuffer bytes) {
+
+    static final CheckpointPart NONE = new CheckpointPart(0, 0, ByteBuffer.allocate(0));
+  }
+
+  private record CachedCheckpoint(long index, long term, byte[] bytes) {}
+
+  private final Disk disk;
+  private final Function<String, Source> sources;
+  private final Map<String, CachedCheckpoint> cache = new LinkedHashMap<>(); // Guarded by itself.
+
+  /** The {@code sources} function maps a Raft group name to its open log, or to null. */
+  public ReplicaSource(Disk disk, Function<String, Source> sources) {
+    this.disk = disk;
+    this.sources = sources;
+  }
+
+  /** Describes a Raft group's local log. */
+  public ReplicaStateResponse state(String group) throws IOException {
+    Source source = sources.apply(group);
+    if (source == null) {
+      return null;
+    }
+    StoredEntries log = source.log();
+    // Include unwritten proposals: the requester may have acknowledged them before it stopped.
+    long lastIndex = Math.max(source.lastIndex(), log.lastIndex());
+    EpochTable terms = log.epochs();
+    long lastTerm = lastTerm(log, newestCheckpoint(log));
+    ReplicaStateResponse.Builder state =
+        ReplicaStateResponse.newBuilder()
+            .setPresent(true)
+            .setReplica(source.replica())
+            .setJoins(source.joining())
+            .setMembersIndex(source.membersIndex())
+            .setMembersTerm(source.membersTerm())
+            .setVotes(source.voting())
+            .setWhole(source.intact())
+            .setTerm(source.term())
+            .setLeads(
+                source.leaderTerm() != 0
+                    && source.leaderTerm() == source.term()
+                    // Followers can commit entries before the leader writes them. The term table is
+                    // accurate only once an entry of this term is written locally.
+                    && source.leaderTerm() == lastTerm)
+            .setFirstIndex(log.firstIndex())
+            .setFirstOffset(log.logStart())
+            .setLastIndex(lastIndex)
+            .setLogEnd(log.logEnd())
+            .setLastTerm(lastTerm);
+    for (int i = 0; i < terms.size(); i++) {
+      state.addTerms(
+          TermStart.newBuilder().setTerm(terms.term(i)).setFirstIndex(terms.firstIndex(i)));
+    }
+    if (log instanceof DamagedLog corrupt) {
+      for (SegmentRepair.Gap gap : corrupt.gaps()) {
+        state.addDamaged(
+            EntryRange.newBuilder()
+                .setFirstIndex(gap.firstIndex())
+                .setNextIndex(gap.nextIndex())
+                .setFirstOffset(gap.firstOffset())
+                .setNextOffset(gap.nextOffset()));
+      }
+    }
+    return state.build();
+  }
+
+  /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
+  public Entries entries(ReplicaFetchRequest request) throws IOException {
+    Source source = sources.apply(request.getGroup());
+    if (source == null) {
+      return null;
+    }
+    StoredEntries log = source.log();
+    long from = request.getFromIndex();
+    boolean continues =
+        request.getPreviousTerm() == 0
+            ? from == log.firstIndex()
+            : log.termAt(from - 1) == request.getPreviousTerm();
+    if (source.leaderTerm() != request.getLeaderTerm() || !continues) {
+      return Entries.CHANGED;
+    }
+    List<ByteBuffer> batches = new ArrayList<>();
+    int wanted = Math.max(1, Math.min(request.getMaxBytes(), MAX_BYTES));
+    int bytes = 0;
+    try {
+      for (long index = from; index <= log.lastIndex() && bytes < wanted; index++) {
+        ByteBuffer batch = log.read(index);
+        if (batch == null || bytes > 0 && bytes + batch.remaining() > wanted) {
+          break;
+        }
+        batches.add(batch);
+        bytes += batch.remaining();
+      }
+    } catch (IOException | RuntimeException e) {
+      source.onFailure().accept(e);
+      throw e;
+    }
+    return new Entries(false, batches);
+  }
+
+  /** Computes digests of the requested entry ranges. */
+  public PartitionDigestsResponse digests(PartitionDigestsRequest request) throws IOException {
+    Source source = sources.apply(request.getGroup());
+    if (source == null) {
+      return null;
+    }
+    try {
+      return EntryDigests.of(source.log(), request);
+    } catch (IOException | RuntimeException e) {
+      source.onFailure().accept(e);
+      throw e;
+    }
+  }
+
+  /** Reads a part of the newest checkpoint, or of the one whose transfer is in progress. */
+  public CheckpointPart checkpoint(ReplicaCheckpointRequest request) throws IOException {
+    Source source = sources.apply(request.getGroup());
+    if (source == null) {
+      return null;
+    }
+    CachedCheckpoint checkpoint = checkpointFor(request, source.log());
+    if (checkpoint == null) {
+      return CheckpointPart.NONE;
+    }
+    byte[] all = checkpoint.bytes();
+    int from = Math.max(0, Math.min(request.getPosition(), all.length));
+    int length =
+        Math.min(all.length - from, Math.max(1, Math.min(request.getMaxBytes(), MAX_BYTES)));
+    updateCache(from + length == all.length, request.getGroup(), checkpoint);
+    return new CheckpointPart(checkpoint.index(), all.length, ByteBuffer.wrap(all, from, length));
+  }
+
+  private CachedCheckpoint checkpointFor(ReplicaCheckpointRequest request, StoredEntries log)
+      throws IOException {
+    long wanted = request.getIndex();
+    CachedCheckpoint kept;
+    synchronized (cache) {
+      kept = cache.get(request.getGroup());
+    }
+    if (wanted != 0
+        && kept != null
+        && kept.index() == wanted
+        && matches(kept.index(), kept.term(), log)) {
+      return kept; // Finish this transfer even if a newer checkpoint exists.
+    }
+    Checkpoint newest = newestCheckpoint(log);
+    return newest == null || wanted != 0 && wanted != newest.getIndex()
+        ? null
+        : new CachedCheckpoint(newest.getIndex(), newest.getTerm(), newest.toByteArray());
+  }
+
+  private void updateCache(boolean last, String group, CachedCheckpoint checkpoint) {
+    synchronized (cache) {
+      cache.remove(group); // Reinsertion makes it the most recently used.
+      if (!last) {
+        cache.put(group, checkpoint);
+        if (cache.size() > MAX_CACHED_CHECKPOINTS) {
+          cache.remove(cache.keySet().iterator().next());
+        }
+      }
+    }
+  }
+
+  private Checkpoint newestCheckpoint(StoredEntries log) throws IOException {
+    for (Checkpoint each : CheckpointStore.open(disk, log.directory()).checkpoints()) {
+      if (matches(each, log)) {
+        return each;
+      }
+    }
+    return null;
+  }
+
+  /** Returns whether the checkpoint's entry is in the log or immediately precedes it. */
+  static boolean matches(Checkpoint checkpoint, StoredEntries log) {
+    return matches(checkpoint.getIndex(), checkpoint.getTerm(), log);
+  }
+
+  private static boolean matches(long index, long term, StoredEntries log) {
+    return index == log.firstIndex() - 1 || log.termAt(index) == term;
+  }
+
+  /**
+   * Of the last entry, also when it has left the log as the last one of all.
+   *
+   * @param newest that fits the log, null = none
+   */
+  static long lastTerm(StoredEntries log, Checkpoint newest) {
+    long last = log.termAt(log.lastIndex());
+    return last == 0 && newest != null && newest.getIndex() == log.lastIndex()
+        ? newest.getTerm()
+        : last;
+  }
+}

@@ -1,0 +1,382 @@
+package io.millrace.broker.raft.storage;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.log.Disk;
+import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.raft.message.StoredHealth;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(30)
+class HardStateStoreTest {
+
+  private static final int BROKER = 1;
+
+  @TempDir Path directory;
+  private final Disk disk = new DirectDisk();
+
+  @BeforeEach
+  void create() throws IOException {
+    HardStateStore.create(disk, directory);
+  }
+
+  /** With empty votes files. */
+  private SimulatedDisk simulatedDisk() throws IOException {
+    SimulatedDisk simulated = new SimulatedDisk(1);
+    simulated.createDirectory(directory);
+    HardStateStore.create(simulated, directory);
+    return simulated;
+  }
+
+  @Test
+  void everythingStoredIsThereAfterReopen() throws IOException {
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      votes.saveVote("g1", 7, "b2:0:0");
+      votes.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "cut below the sync mark");
+      votes.saveRecoveryPoints(Map.of("g1", new SyncMark(40, 1, 4096)));
+      votes.saveVote("g3", 1, "b1:0:0");
+      votes.remove("g3");
+      votes.saveSyncFailure("g4", new SyncMark(0, 1, 300));
+      votes.saveCorruption("g4", 12, "a flipped bit");
+      votes.saveSyncFailure("g5", new SyncMark(7, 1, 300));
+      votes.clearSyncFailure("g5");
+      votes.saveCorruption("g6", 3, "a flipped bit");
+      votes.savePermittedLoss("g6", 0);
+      votes.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "given up");
+      votes.saveHealth("g7", StoredHealth.STORED_NO_VOTE, "a flipped bit");
+      votes.savePermittedLoss("g7", 4711);
+      votes.saveHealth("g7", StoredHealth.STORED_OK, "");
+      votes.savePermittedLoss("g8", 4711);
+    }
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      assertThat(votes.state("g1"))
+          .isEqualTo(
+              new HardState(
+                  7, "b2:0:0", StoredHealth.STORED_OK, "", new SyncMark(40, 1, 4096), -1, 0, -1));
+      assertThat(votes.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
+      assertThat(votes.state("g2").reason()).isEqualTo("cut below the sync mark");
+      assertThat(votes.state("g3")).isEqualTo(HardState.NEW);
+      assertThat(votes.state("g4").failedAbove()).isEqualTo(new SyncMark(0, 0, 0));
+      assertThat(votes.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
+      assertThat(votes.state("g4").corruptIndex()).isEqualTo(12);
+      assertThat(votes.state("g5").failedAbove()).isNull();
+      assertThat(votes.state("g5").recoveryPoint().index()).isEqualTo(7);
+      assertThat(votes.state("g6").lossPermittedFrom()).isZero();
+      assertThat(votes.state("g7").lossPermittedFrom())
+          .as("over when the replica is sound")
+          .isEqualTo(HardState.NO_LOSS);
+      assertThat(votes.contains("g8")).as("not for one that is sound").isFalse();
+    }
+  }
+
+  @Test
+  void aMarkIsReadWhenNobodyElseCanStoreOne() throws IOException {
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      votes.saveRecoveryPoints(
+          List.of("g"),
+          group -> {
+            assertThat(Thread.holdsLock(votes)).isTrue();
+            return new SyncMark(50, 1, 0);
+          });
+      assertThat(votes.state("g").recoveryPoint()).isEqualTo(new SyncMark(50, 1, 0));
+    }
+  }
+
+  @Test
+  void manyThreadsShareWritesAndTheFileIsCompacted() throws IOException {
+    int groups = 20;
+    int terms = 400;
+    ExecutorService threads = Executors.newFixedThreadPool(groups);
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      List<CompletableFuture<Void>> all = new ArrayList<>();
+      for (int g = 0; g < groups; g++) {
+        String group = "t-00000000-0000-0000-0000-000000000000-" + g;
+        all.add(
+            CompletableFuture.runAsync(
+                () -> {
+                  for (int term = 1; term <= terms; term++) {
+                    save(votes, group, term);
+                  }
+                },
+                threads));
+      }
+      all.forEach(CompletableFuture::join);
+    } finally {
+      threads.shutdown();
+    }
+    assertThat(Files.size(directory.resolve(HardStateStore.FILE_A)))
+        .isEqualTo(HardStateFile.PREALLOCATED_BYTES);
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      for (int g = 0; g < groups; g++) {
+        assertThat(votes.state("t-00000000-0000-0000-0000-000000000000-" + g).term())
+            .isEqualTo(terms);
+      }
+    }
+  }
+
+  /** The files are full when the disk is: votes have to wait, and nobody has to come and help. */
+  @Test
+  void withoutRoomForNewFilesNothingIsForgottenAndLaterItGoesOn() throws IOException {
+    SimulatedDisk full = simulatedDisk();
+    try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
+      votes.saveVote("g1", 1, "b1:0:0");
+      full.capacity(full.usedBytes());
+      long term = 2;
+      String refusal = null;
+      while (refusal == null) {
+        try {
+          votes.saveVote("g1", term, "b2:0:0");
+          term++;
+        } catch (IOException e) {
+          refusal = e.getMessage();
+        }
+        assertThat(term).isLessThan(100_000);
+      }
+      assertThat(refusal).contains("No space left");
+      assertThat(votes.state("g1").term()).as("what is stored").isEqualTo(term - 1);
+      assertThatThrownBy(() -> votes.saveVote("new", 5, "")).isInstanceOf(IOException.class);
+      assertThat(votes.contains("new")).isFalse();
+
+      full.capacity(Long.MAX_VALUE);
+      votes.saveVote("g1", term, "b3:0:0");
+      votes.saveVote("new", 6, "");
+      assertThat(votes.state("g1").term()).isEqualTo(term);
+      full.kill();
+      full.restart();
+      try (HardStateStore again = HardStateStore.open(full, directory, BROKER)) {
+        assertThat(again.state("g1").term()).isEqualTo(term);
+        assertThat(again.state("new").term()).isEqualTo(6);
+      }
+    }
+  }
+
+  /** Nothing that was refused counts, and what is stored later is in files that can be trusted. */
+  @Test
+  void afterAFailedWriteOrSyncNewFilesTakeOver() throws IOException {
+    for (String victim : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
+      for (boolean write : new boolean[] {true, false}) {
+        SimulatedDisk bad = simulatedDisk();
+        try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
+          votes.saveVote("g", 1, "b1:0:0");
+          if (write) {
+            bad.failNextWriteTo(file -> file.endsWith(victim));
+          } else {
+            bad.failSync(victim.equals(HardStateStore.FILE_A) ? 1 : 2);
+          }
+          assertThatThrownBy(() -> votes.saveVote("g", 2, "b2:0:0"))
+              .isInstanceOf(IOException.class);
+          assertThat(votes.state("g").term()).isEqualTo(1);
+          votes.saveVote("g", 3, "b3:0:0");
+          votes.saveVote("h", 1, "");
+          bad.powerLoss();
+          bad.restart();
+          try (HardStateStore again = HardStateStore.open(bad, directory, BROKER)) {
+            assertThat(again.state("g").term()).isEqualTo(3);
+            assertThat(again.state("g").votedFor()).isEqualTo("b3:0:0");
+            assertThat(again.state("h").term()).isEqualTo(1);
+          }
+        }
+      }
+    }
+  }
+
+  /** Else the replica would be started again as if it had lost nothing. */
+  @Test
+  void aWorseHealthCountsFromTheMomentInWhichItIsKnown() throws IOException {
+    SimulatedDisk bad = simulatedDisk();
+    try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
+      votes.saveVote("g", 1, "b1:0:0");
+      votes.saveRecoveryPoints(Map.of("g", new SyncMark(90, 1, 300)));
+      bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_A));
+      assertThatThrownBy(() -> votes.saveSyncFailure("g", new SyncMark(40, 1, 200)))
+          .isInstanceOf(IOException.class);
+      bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_A));
+      assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_SUSPECT, "a failed fsync"))
+          .isInstanceOf(IOException.class);
+      assertThat(votes.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
+      assertThat(votes.state("g").failedAbove().index()).isEqualTo(40);
+      assertThat(votes.state("g").term()).isEqualTo(1);
+      await()
+          .untilAsserted(
+              () -> {
+                SimulatedDisk later = bad.copy(2);
+                later.powerLoss();
+                later.restart();
+                try (HardStateStore again = HardStateStore.open(later, directory, BROKER)) {
+                  assertThat(again.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
+                  assertThat(again.state("g").failedAbove().index()).isEqualTo(40);
+                }
+              });
+      // The other way round: what was not stored is not sound.
+      bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_B));
+      assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_OK, ""))
+          .isInstanceOf(IOException.class);
+      assertThat(votes.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
+    }
+  }
+
+  /** Without anybody who stores something: the next start must not find the refused vote alone. */
+  @Test
+  void filesInDoubtAreReplacedByThemselves() throws IOException {
+    SimulatedDisk bad = simulatedDisk();
+    try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
+      votes.saveVote("g", 1, "b1:0:0");
+      bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_B));
+      assertThatThrownBy(() -> votes.saveVote("g", 2, "b2:0:0")).isInstanceOf(IOException.class);
+      await()
+          .untilAsserted(
+              () ->
+                  assertThat(bad.content(directory.resolve(HardStateStore.FILE_A)))
+                      .isEqualTo(bad.content(directory.resolve(HardStateStore.FILE_B))));
+    }
+  }
+
+  /** Killed between the two writes; the start needs no space that the disk does not have. */
+  @Test
+  void copiesThatDifferAreMadeEqualOnAFullDisk() throws IOException {
+    SimulatedDisk full = simulatedDisk();
+    byte[] before = full.content(directory.resolve(HardStateStore.FILE_B));
+    try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
+      votes.saveVote("g", 1, "b1:0:0");
+    }
+    full.put(directory.resolve(HardStateStore.FILE_B), before);
+    full.capacity(full.usedBytes());
+    for (int i = 0; i < 2; i++) {
+      try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
+        assertThat(votes.state("g").term()).isEqualTo(1 + i);
+        votes.saveVote("g", 2 + i, "b1:0:0");
+      }
+      assertThat(full.content(directory.resolve(HardStateStore.FILE_B)))
+          .isEqualTo(full.content(directory.resolve(HardStateStore.FILE_A)));
+    }
+  }
+
+  private static void save(HardStateStore votes, String group, long term) {
+    try {
+      votes.saveVote(group, term, "b1:0:0");
+    } catch (IOException e) {
+      throw new AssertionError(e);
+    }
+  }
+
+  @Test
+  void eitherCopyAloneIsEnough() throws IOException {
+    for (String victim : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
+      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+        votes.saveVote("g", votes.state("g").term() + 1, "b3:0:0");
+      }
+      Files.delete(directory.resolve(victim));
+      long expected = HardStateStore.FILE_A.equals(victim) ? 1 : 2;
+      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+        assertThat(votes.state("g").term()).isEqualTo(expected);
+      }
+      assertThat(Files.exists(directory.resolve(victim))).isTrue();
+    }
+  }
+
+  @Test
+  void oneFlippedByteInOneCopyLosesNothing() throws IOException {
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      for (int term = 1; term <= 5; term++) {
+        votes.saveVote("g", term, "b3:0:0");
+      }
+    }
+    byte[] whole = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
+    int used = lastUsed(whole) + 1;
+    for (int at = 0; at < used; at++) {
+      flip(HardStateStore.FILE_A, at);
+      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+        assertThat(votes.state("g").term()).as("byte %d", at).isEqualTo(5);
+      }
+    }
+  }
+
+  /** A number with its check is no flipped bit: somebody wrote it. */
+  @Test
+  void aNewerVersionIsRefused() throws IOException {
+    Path file = directory.resolve(HardStateStore.FILE_B);
+    ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
+    FileHeader.put(content, HardStateFile.MAGIC, (short) 3);
+    Files.write(file, content.array());
+    assertThatThrownBy(() -> HardStateStore.open(disk, directory, BROKER))
+        .isInstanceOf(IOException.class)
+        .hasMessageContaining("format version 3");
+    assertThat(Files.readAllBytes(file)).isEqualTo(content.array());
+  }
+
+  @Test
+  void aTornLastRecordIsDropped() throws IOException {
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      votes.saveVote("g", 1, "b1:0:0");
+    }
+    byte[] before = Files.readAllBytes(directory.resolve(HardStateStore.FILE_B));
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      votes.saveVote("g", 2, "b2:0:0");
+    }
+    // The process died while it wrote a: b has the state before.
+    Files.write(directory.resolve(HardStateStore.FILE_B), before);
+    byte[] after = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
+    int torn = lastUsed(after);
+    try (RandomAccessFile a =
+        new RandomAccessFile(directory.resolve(HardStateStore.FILE_A).toFile(), "rw")) {
+      a.seek(torn - 3);
+      a.write(new byte[4]);
+    }
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      assertThat(votes.state("g").term()).isEqualTo(1);
+      votes.saveVote("g", 3, "b1:0:0");
+    }
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      assertThat(votes.state("g").term()).isEqualTo(3);
+    }
+  }
+
+  @Test
+  void bothCopiesDamagedIsRefused() throws IOException {
+    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+      votes.saveVote("g", 1, "b1:0:0");
+    }
+    flip(HardStateStore.FILE_A, 12);
+    flip(HardStateStore.FILE_B, 20);
+    byte[] a = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
+    assertThatThrownBy(() -> HardStateStore.open(disk, directory, BROKER))
+        .isInstanceOf(HardStateLostException.class)
+        .hasMessageContaining("votes may be forgotten");
+    assertThat(Files.readAllBytes(directory.resolve(HardStateStore.FILE_A))).isEqualTo(a);
+  }
+
+  private void flip(String name, long at) throws IOException {
+    try (RandomAccessFile file = new RandomAccessFile(directory.resolve(name).toFile(), "rw")) {
+      file.seek(at);
+      int value = file.read();
+      file.seek(at);
+      file.write(value ^ 0x10);
+    }
+  }
+
+  private static int lastUsed(byte[] content) {
+    int at = content.length - 1;
+    while (content[at] == 0) {
+      at--;
+    }
+    return at;
+  }
+}

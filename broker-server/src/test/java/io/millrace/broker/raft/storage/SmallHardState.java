@@ -1,0 +1,21 @@
+package io.millrace.broker.raft.storage;
+
+import io.millrace.broker.log.Disk;
+import java.io.IOException;
+import java.nio.file.Path;
+
+/** Votes files that are full after a few dozen records, so that they are soon made anew. */
+public final class SmallHardState {
+
+  private static final int FILE_BYTES = 1500;
+
+  private SmallHardState() {}
+
+  public static void create(Disk disk, Path directory) throws IOException {
+    HardStateStore.create(disk, directory, FILE_BYTES);
+  }
+
+  public static HardStateStore open(Disk disk, Path directory) throws IOException {
+    return HardStateStore.open(disk, directory, 1, FILE_BYTES);
+  }
+}

@@ -1,0 +1,77 @@
+package io.millrace.broker.replica;
+
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.broker.api.SoloRaft;
+import io.millrace.broker.cluster.GroupKey;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.partition.AppendBudget;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionCounters;
+import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionSettings;
+import io.millrace.broker.raft.transport.ClusterClock;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(30)
+class LocalRaftGroupsTest {
+
+  private static final PartitionId ID = new PartitionId(new UUID(1, 2), 0, "orders");
+
+  @TempDir Path directory;
+
+  /** Without the extra entry, a membership change in an idle group can stall forever. */
+  @Test
+  void nudgeAppendsEntry() throws Exception {
+    Map<LeaderDirectory.Key, Partition> serving = new ConcurrentHashMap<>();
+    PartitionFactory machines =
+        new PartitionFactory(
+            ID,
+            PartitionSettings.defaults(),
+            new PartitionEnvironment(
+                new ClusterClock(),
+                new AppendBudget(1 << 20),
+                new PartitionCounters(),
+                what -> {
+                  throw new AssertionError(what);
+                }),
+            new LeaderDirectory(1),
+            serving,
+            () -> {});
+    LocalRaftGroups groups =
+        new LocalRaftGroups(
+            1,
+            null,
+            (topicId, partition) -> serving.get(new LeaderDirectory.Key(topicId, partition)),
+            null,
+            null,
+            broker -> true);
+    try (PartitionLog log =
+            PartitionLog.open(
+                new DirectDisk(),
+                directory.resolve("log"),
+                new LogIdentity("shop", ID.topicId(), ID.partition()),
+                new LogConfig(FsyncPolicy.OS, 1_000, LogConfig.DEFAULT_SEGMENT_BYTES),
+                RecoveryHint.NONE,
+                LogListener.NONE);
+        SoloRaft raft = new SoloRaft(log)) {
+      raft.lead(machines.create(raft, log));
+      groups.nudge(new GroupKey(ID.topicId(), ID.partition()));
+      await().until(() -> log.lastIndex() > 0);
+    }
+  }
+}

@@ -1,0 +1,118 @@
+package io.millrace.broker.replica;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogEntry;
+import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.raft.PeerIds;
+import io.millrace.broker.raft.ReplicaFiles;
+import io.millrace.broker.raft.ReplicaNotStartedException;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.SmallHardState;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Tests the startup checks on a replica's files. */
+@Timeout(60)
+class ReplicaLoaderTest {
+
+  private static final Path RAFT = Path.of("/data/raft");
+  private static final Path DIRECTORY = Path.of("/data/topics/t-0");
+  private static final String GROUP = "g";
+  private static final PeerId SELF = PeerIds.of(1, 0);
+  private static final int ENTRIES = 30;
+  private static final ReplicaSpec SPEC =
+      new ReplicaSpec(
+          GROUP,
+          GROUP,
+          DIRECTORY,
+          new LogIdentity("cluster-1", new UUID(7, 8), 0),
+          new LogConfig(FsyncPolicy.ALWAYS, 0, 1500),
+          SELF,
+          List.of(SELF));
+
+  private SimulatedDisk disk;
+  private HardStateStore hardState;
+
+  private ReplicaFiles open(boolean rebooted) throws ReplicaNotStartedException {
+    return new ReplicaFiles.Opening(disk, hardState, SPEC, rebooted)
+        .open(LogListener.NONE, null, rebooted);
+  }
+
+  /**
+   * After power loss, the stored recovery point can be older than acknowledged entries. If the
+   * startup fsync then fails, truncating to that point and voting could lose those entries.
+   */
+  @Test
+  void doesNotVoteIfStartupFsyncFailsAfterPowerLoss() throws Exception {
+    int failures = 0;
+    for (long seed = 1; seed <= 30; seed++) {
+      disk = new SimulatedDisk(seed);
+      disk.createDirectory(RAFT);
+      disk.createDirectory(DIRECTORY);
+      SmallHardState.create(disk, RAFT);
+      hardState = SmallHardState.open(disk, RAFT);
+      acknowledge();
+      hardState.close();
+      disk.powerLoss();
+      hardState = SmallHardState.open(disk, RAFT);
+      AtomicBoolean failed = new AtomicBoolean();
+      disk.beforeSync(
+          path -> {
+            if (path.toString().endsWith(".log") && failed.compareAndSet(false, true)) {
+              disk.failSync(1);
+            }
+          });
+      if (startFails()) {
+        failures++;
+        assertThat(failed).isTrue();
+        assertThat(hardState.state(GROUP).health())
+            .as("seed %d", seed)
+            .isEqualTo(StoredHealth.STORED_SUSPECT);
+        assertThat(hardState.state(GROUP).failedAbove()).isNotNull();
+        assertThatThrownBy(() -> open(false))
+            .isInstanceOf(ReplicaNotStartedException.class)
+            .hasMessageContaining("an fsync failed during startup");
+      }
+      hardState.close();
+    }
+    assertThat(failures).as("failed fsyncs").isPositive();
+  }
+
+  private void acknowledge() throws Exception {
+    PartitionLog log = open(false).log();
+    for (long index = 1; index <= ENTRIES; index++) {
+      log.append(List.of(new LogEntry(index, 1, TestBatches.records(2, 150, index, index))));
+      if (index == 5) {
+        hardState.saveRecoveryPoints(Map.of(GROUP, log.syncMark()));
+      }
+    }
+    // Simulate a crash by leaving the log open.
+  }
+
+  private boolean startFails() throws IOException {
+    try (PartitionLog log = open(true).log()) {
+      assertThat(log.lastIndex()).isEqualTo(ENTRIES);
+      return false;
+    } catch (ReplicaNotStartedException e) {
+      assertThat(e.retryable()).isFalse();
+      return true;
+    }
+  }
+}

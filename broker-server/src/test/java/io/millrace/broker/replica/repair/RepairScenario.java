@@ -1,0 +1,470 @@
+package io.millrace.broker.replica.repair;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.google.protobuf.ByteString;
+import io.millrace.broker.log.DamagedLog;
+import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.KillPoints;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogEntry;
+import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RatePacer;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.SegmentRepair;
+import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.raft.PeerIds;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.SmallHardState;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.UUID;
+
+/** Repairs a faulty replica across any number of crashes and verifies the result. */
+final class RepairScenario implements KillPoints.Life {
+
+  /** The injected fault. */
+  enum Kind {
+    /** One flipped bit in a closed segment. */
+    CORRUPT,
+    /** Flipped bits in two closed segments and in the active segment. */
+    CORRUPT_IN_MANY_PLACES,
+    /** All segments are missing. */
+    LOST,
+    /** Acknowledged entries may be missing from the tail. */
+    TAIL,
+    /** An uncommitted tail conflicts with the leader's log. */
+    OTHER_TAIL,
+    /** Applied entries conflict with the leader's log. */
+    DIVERGED,
+    /** The log ends before the leader's starts. */
+    FAR_BEHIND,
+    /** No replica has the corrupt entries, and an operator accepts their loss. */
+    LOSS_ACCEPTED,
+    /**
+     * The replica was removed from its group. Its successor inherits the directory and the vote.
+     */
+    REPLACED
+  }
+
+  static final String GROUP = "g";
+  private static final Path RAFT = Path.of("/data/raft");
+  private static final Path DIRECTORY = Path.of("/data/topics/t-0");
+  private static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 0);
+  private static final LogConfig CONFIG = new LogConfig(FsyncPolicy.ALWAYS, 0, 2000);
+  private static final PeerId SELF = PeerIds.of(1, 0);
+  private static final int LEADER = 2;
+  private static final int LEADER_TERM = 9;
+  private static final int ENTRIES = 60;
+  private static final int MAX_ATTEMPTS = 20;
+  private static final ReplicaSpec SPEC =
+      new ReplicaSpec(
+          GROUP,
+          GROUP,
+          DIRECTORY,
+          IDENTITY,
+          CONFIG,
+          SELF,
+          List.of(SELF, PeerIds.of(LEADER, 0), PeerIds.of(3, 0)));
+
+  private final Kind kind;
+  private final long seed;
+  private final SimulatedDisk disk;
+  private final SimulatedDisk leaderDisk;
+  private final PartitionLog leader;
+  private final LogPeers peers;
+  private final String bootAtSetUp;
+  private final Map<Path, byte[]> before = new TreeMap<>();
+  private HardStateStore hardState;
+  private SegmentRepair.Gap lost;
+  private boolean fsyncsMayFail;
+  private boolean replaced;
+
+  RepairScenario(Kind kind, long seed) {
+    this.kind = kind;
+    this.seed = seed;
+    this.disk = new SimulatedDisk(seed);
+    this.leaderDisk = new SimulatedDisk(seed + 1);
+    try {
+      leader = openOn(leaderDisk, RecoveryHint.NONE);
+      createLeader();
+      createVictim();
+    } catch (IOException e) {
+      throw new AssertionError(e);
+    }
+    this.bootAtSetUp = disk.bootId();
+    this.peers = kind == Kind.LOSS_ACCEPTED ? peersWithoutTheEntries() : leading();
+  }
+
+  private RepairScenario(RepairScenario origin) {
+    kind = origin.kind;
+    seed = origin.seed;
+    disk = origin.disk.copy(origin.seed);
+    leaderDisk = origin.leaderDisk;
+    leader = origin.leader;
+    peers = origin.peers;
+    bootAtSetUp = origin.bootAtSetUp;
+    before.putAll(origin.before);
+    lost = origin.lost;
+  }
+
+  /** Copies a scenario that has not started yet. Copies share the read-only peers. */
+  RepairScenario copy() {
+    return new RepairScenario(this);
+  }
+
+  private LogPeers leading() {
+    return new LogPeers()
+        .put(
+            LEADER,
+            new ReplicaSource(
+                leaderDisk,
+                group ->
+                    new ReplicaSource.Source(
+                        PeerIds.of(LEADER, 0).toString(),
+                        false,
+                        0,
+                        0,
+                        leader,
+                        true,
+                        true,
+                        LEADER_TERM,
+                        LEADER_TERM,
+                        leader.lastIndex(),
+                        failure -> {
+                          throw new AssertionError(failure);
+                        })));
+  }
+
+  /** One peer was salvaged after the same corruption; the other never received the entries. */
+  private LogPeers peersWithoutTheEntries() {
+    try (DamagedLog corrupt = inspectCorruption()) {
+      lost = corrupt.gaps().get(0);
+      return new LogPeers()
+          .put(LEADER, shortLog(seed + 5, lost.firstIndex() - 1, false))
+          .put(3, shortLog(seed + 6, 2, true));
+    } catch (IOException e) {
+      throw new AssertionError(e);
+    }
+  }
+
+  private ReplicaSource shortLog(long diskSeed, long last, boolean whole) throws IOException {
+    SimulatedDisk on = new SimulatedDisk(diskSeed);
+    PartitionLog log = openOn(on, RecoveryHint.NONE);
+    for (long index = 1; index <= last; index++) {
+      log.append(List.of(entry(index, termOf(index), 0)));
+    }
+    return new ReplicaSource(
+        on,
+        group ->
+            new ReplicaSource.Source(
+                "", false, 0, 0, log, whole, whole, 8, 0, log.lastIndex(), failure -> {}));
+  }
+
+  private DamagedLog inspectCorruption() throws IOException {
+    List<Path> segments = List.copyOf(before.keySet());
+    SimulatedDisk copy = new SimulatedDisk(seed + 4);
+    copy.createDirectory(DIRECTORY);
+    disk.allContent().forEach((path, content) -> copy.put(path, content.array()));
+    return DamagedLog.look(
+        copy, DIRECTORY, IDENTITY, LogListener.NONE, bytes -> {}, indexOf(segments.get(1)));
+  }
+
+  private static PartitionLog openOn(SimulatedDisk on, RecoveryHint hint) throws IOException {
+    return PartitionLog.open(on, DIRECTORY, IDENTITY, CONFIG, hint, LogListener.NONE);
+  }
+
+  private LogEntry entry(long index, long term, long salt) {
+    ByteBuffer batch =
+        index % 7 == 0
+            ? TestBatches.control(20, index + salt)
+            : TestBatches.records(2, 150 + (int) (index % 5) * 40, index, seed + index + salt);
+    return new LogEntry(index, term, batch);
+  }
+
+  private static long termOf(long index) {
+    return index > 55 ? LEADER_TERM : 1 + index / 20;
+  }
+
+  private void createLeader() throws IOException {
+    for (long index = 1; index <= ENTRIES; index++) {
+      leader.append(List.of(entry(index, termOf(index), 0)));
+    }
+    CheckpointStore checkpoints = CheckpointStore.open(leaderDisk, DIRECTORY);
+    for (long index : new long[] {40, 57}) {
+      checkpoints.write(checkpointAt(index));
+    }
+    if (kind == Kind.FAR_BEHIND) {
+      leader.prefix().drop(leader.prefix().firstIndexAbove(leader.endOffsetAt(35), 40));
+      leader.prefix().deleteDropped(0, 0, 0);
+      assertThat(leader.firstIndex()).isBetween(25L, 36L);
+    }
+  }
+
+  private static Checkpoint checkpointAt(long index) {
+    return Checkpoint.newBuilder()
+        .setIndex(index)
+        .setTerm(termOf(index))
+        .setState(ByteString.copyFromUtf8("state at " + index))
+        .build();
+  }
+
+  private void createVictim() throws IOException {
+    disk.createDirectory(RAFT);
+    SmallHardState.create(disk, RAFT);
+    int last =
+        switch (kind) {
+          case TAIL -> 35;
+          case FAR_BEHIND -> 15;
+          default -> 50;
+        };
+    int common = kind == Kind.OTHER_TAIL || kind == Kind.DIVERGED ? 33 : last;
+    SyncMark point;
+    try (PartitionLog log = openOn(disk, RecoveryHint.NONE)) {
+      for (long index = 1; index <= last; index++) {
+        log.append(
+            List.of(index <= common ? entry(index, termOf(index), 0) : entry(index, 7, 1_000_000)));
+      }
+      point = log.syncMark();
+    }
+    CheckpointStore checkpoints = CheckpointStore.open(disk, DIRECTORY);
+    for (long index : new long[] {5, 12}) {
+      checkpoints.write(checkpointAt(index));
+    }
+    hardState = SmallHardState.open(disk, RAFT);
+    hardState.saveVote(GROUP, 8, "b3:0:0");
+    hardState.saveRecoveryPoints(Map.of(GROUP, point));
+    injectFault();
+    died();
+    disk.allContent().keySet().stream()
+        .filter(path -> path.toString().endsWith(".log"))
+        .forEach(path -> before.put(path, disk.content(path)));
+  }
+
+  private void injectFault() throws IOException {
+    List<Path> segments =
+        disk.allContent().keySet().stream()
+            .filter(path -> path.toString().endsWith(".log"))
+            .toList();
+    switch (kind) {
+      case CORRUPT, LOSS_ACCEPTED -> {
+        disk.flip(segments.get(1), 700, 3);
+        hardState.saveCorruption(GROUP, indexOf(segments.get(1)), "corrupt log");
+        if (kind == Kind.LOSS_ACCEPTED) {
+          hardState.savePermittedLoss(GROUP, 0); // Must survive restarts.
+        }
+      }
+      case CORRUPT_IN_MANY_PLACES -> {
+        disk.flip(segments.get(1), 700, 3);
+        disk.flip(segments.get(1), 1200, 3);
+        disk.flip(segments.get(2), 900, 1);
+        Path last = segments.get(segments.size() - 1);
+        disk.flip(last, disk.content(last).length - 1, 1);
+        hardState.saveCorruption(GROUP, indexOf(segments.get(1)), "corrupt log");
+      }
+      case LOST -> {
+        segments.forEach(disk::lose);
+        hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no segment is left");
+      }
+      case TAIL, FAR_BEHIND -> hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
+      case OTHER_TAIL -> hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
+      case DIVERGED -> hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "divergence");
+      case REPLACED ->
+          assertThat(hardState.state(GROUP).health()).isEqualTo(StoredHealth.STORED_OK);
+    }
+  }
+
+  private static long indexOf(Path segment) {
+    String name = segment.getFileName().toString();
+    return Long.parseLong(name.substring(21, 41));
+  }
+
+  /** Allows the log to fail without a simulated crash. */
+  void letFsyncsFail() {
+    fsyncsMayFail = true;
+  }
+
+  /** Changes the permitted loss while the replica is stopped. */
+  void permitLossFrom(long offset) throws IOException {
+    try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
+      open.savePermittedLoss(GROUP, offset);
+    }
+  }
+
+  /** Returns the first unrecoverable offset. */
+  long lostFrom() {
+    return lost.firstOffset();
+  }
+
+  StoredHealth health() throws IOException {
+    try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
+      return open.state(GROUP).health();
+    }
+  }
+
+  @Override
+  public SimulatedDisk disk() {
+    return disk;
+  }
+
+  @Override
+  public void work() throws Exception {
+    start();
+  }
+
+  @Override
+  public void start() throws Exception {
+    hardState = SmallHardState.open(disk, RAFT);
+    repair(); // Also completes a replacement that a crash interrupted.
+    if (kind == Kind.REPLACED && !replaced) {
+      new Refills(1, disk, hardState, null, null, 1, false, 0)
+          .joinAnew(SPEC, new RecoveryPointListener());
+      replaced = true;
+      repair();
+    }
+  }
+
+  private void repair() throws IOException {
+    if (hardState.state(GROUP).health() == StoredHealth.STORED_OK) {
+      return;
+    }
+    RepairJob job =
+        new RepairJob(
+            disk,
+            hardState,
+            SPEC,
+            new RecoveryPointListener(),
+            null,
+            peers,
+            new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
+            RatePacer.ofSystem(1L << 40),
+            !disk.bootId().equals(bootAtSetUp),
+            0,
+            List::of);
+    for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      long again = job.attempt();
+      if (disk.isDead()) {
+        throw new IOException("the disk died");
+      }
+      if (again == RepairJob.DONE) {
+        return;
+      }
+    }
+    throw new AssertionError("not repaired: " + job.progress());
+  }
+
+  /** Mirrors {@code ReplicaLogListener}. */
+  private final class RecoveryPointListener implements LogListener {
+    @Override
+    public void failed(String reason, Throwable cause) {
+      assertThat(disk.isDead() || fsyncsMayFail).as(reason).isTrue();
+    }
+
+    @Override
+    public void lowerDurableMark(SyncMark point) throws IOException {
+      SyncMark stored = hardState.state(GROUP).recoveryPoint();
+      if (stored != null && stored.index() > point.index()) {
+        hardState.saveRecoveryPoints(Map.of(GROUP, point));
+      }
+    }
+  }
+
+  @Override
+  public void died() {
+    if (hardState != null) {
+      try {
+        hardState.close();
+      } catch (IOException e) {
+        assertThat(disk.isDead())
+            .as("closing the hard state failed without a crash: %s", e)
+            .isTrue();
+      }
+      hardState = null;
+    }
+  }
+
+  @Override
+  public void check() throws Exception {
+    HardState state = hardState.state(GROUP);
+    assertThat(state.health()).isEqualTo(StoredHealth.STORED_OK);
+    assertThat(state.term()).isIn(8L, (long) LEADER_TERM);
+    assertThat(state.votedFor())
+        .as("the vote of the current term survives")
+        .isEqualTo(state.term() == 8 ? "b3:0:0" : "");
+    List<Checkpoint> checkpoints = CheckpointStore.open(disk, DIRECTORY).checkpoints();
+    if (!fsyncsMayFail) {
+      assertThat(checkpoints).isNotEmpty();
+    }
+    Checkpoint newest =
+        checkpoints.isEmpty() ? Checkpoint.getDefaultInstance() : checkpoints.get(0);
+    RecoveryHint hint =
+        new RecoveryHint(
+            newest.getIndex(), state.recoveryPoint(), !disk.bootId().equals(bootAtSetUp));
+    try (PartitionLog log = openOn(disk, hint)) {
+      long last = log.lastIndex();
+      assertThat(last).isEqualTo(expectedLast());
+      assertThat(log.termAt(newest.getIndex())).isEqualTo(newest.getTerm());
+      if (checkpoints.isEmpty()) {
+        assertThat(log.firstIndex()).as("a log without a checkpoint is complete").isEqualTo(1);
+      }
+      for (long index = leader.firstIndex(); index <= last; index++) {
+        assertThat(log.read(index)).as("entry %d", index).isEqualTo(leader.read(index));
+      }
+      long next = last + 1;
+      log.append(List.of(new LogEntry(next, LEADER_TERM, TestBatches.records(1, 90, 1, 1))));
+      assertThat(log.lastIndex()).isEqualTo(next);
+    }
+    checkNothingIsDestroyed();
+  }
+
+  private long expectedLast() {
+    return switch (kind) {
+      case CORRUPT -> 50;
+      case LOSS_ACCEPTED -> lost.firstIndex() - 1;
+      default -> ENTRIES;
+    };
+  }
+
+  /**
+   * Checks that the old segments still exist in place or in quarantine. Uncommitted, unsynced and
+   * expired entries are exempt.
+   */
+  private void checkNothingIsDestroyed() {
+    boolean tailMayGo = fsyncsMayFail && kind == Kind.TAIL;
+    if (kind == Kind.OTHER_TAIL || kind == Kind.LOST || kind == Kind.FAR_BEHIND || tailMayGo) {
+      return;
+    }
+    before.forEach(
+        (path, content) ->
+            assertThat(disk.allContent().entrySet())
+                .as("original contents of %s", path)
+                .anyMatch(
+                    now ->
+                        now.getKey().getFileName().toString().startsWith(nameOf(path))
+                            && beginsWith(now.getValue(), content)));
+  }
+
+  private static String nameOf(Path path) {
+    return path.getFileName().toString();
+  }
+
+  private static boolean beginsWith(ByteBuffer all, byte[] begin) {
+    return all.remaining() >= begin.length
+        && all.slice(0, begin.length).equals(ByteBuffer.wrap(begin));
+  }
+}

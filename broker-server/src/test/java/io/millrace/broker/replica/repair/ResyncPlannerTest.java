@@ -1,0 +1,262 @@
+package io.millrace.broker.replica.repair;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.log.EpochTable;
+import java.util.ArrayList;
+import java.util.List;
+import net.jqwik.api.Arbitraries;
+import net.jqwik.api.Arbitrary;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.Provide;
+import net.jqwik.api.constraints.IntRange;
+
+class ResyncPlannerTest {
+
+  private static final List<Integer> OTHERS = List.of(2, 3);
+
+  private static ResyncPlanner.LocalLog local(boolean intact, long lastIndex, long lastTerm) {
+    EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
+    return new ResyncPlanner.LocalLog(1, intact, lastTerm, false, 1, lastIndex, lastTerm, terms);
+  }
+
+  private static PeerLog peer(
+      int broker, boolean voting, boolean intact, long leadsInTerm, long lastIndex, long lastTerm) {
+    EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
+    return new PeerLog(
+        broker,
+        true,
+        voting,
+        intact,
+        Math.max(leadsInTerm, lastTerm),
+        leadsInTerm > 0,
+        1,
+        0,
+        lastIndex,
+        lastTerm,
+        terms,
+        List.of(),
+        false,
+        0);
+  }
+
+  private static PeerLog absent(int broker) {
+    return new PeerLog(
+        broker,
+        false,
+        false,
+        false,
+        0,
+        false,
+        0,
+        0,
+        0,
+        0,
+        EpochTable.of(new long[0], new long[0]),
+        List.of(),
+        false,
+        0);
+  }
+
+  @Example
+  void prefersLeaderAsSource() {
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(local(false, 9, 2), OTHERS, List.of(peer(3, true, true, 4, 5, 4)));
+    assertThat(choice.source().broker()).isEqualTo(3);
+    assertThat(choice.complete()).isFalse();
+  }
+
+  @Example
+  void prefersLeaderWithHighestTerm() {
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(
+            local(true, 9, 2),
+            OTHERS,
+            List.of(peer(2, true, true, 4, 90, 4), peer(3, true, true, 5, 50, 5)));
+    assertThat(choice.source().broker()).isEqualTo(3);
+  }
+
+  /** A paused leader may be unaware of a successor whose entries this replica acknowledged. */
+  @Example
+  void rejectsDeposedLeader() {
+    ResyncPlanner.LocalLog local =
+        new ResyncPlanner.LocalLog(
+            1, false, 7, false, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+    assertThat(choice.source()).isNull();
+    assertThat(choice.complete()).isFalse();
+    assertThat(choice.reason()).contains("leads in term 6").contains("has seen term 7");
+  }
+
+  /** A suspended machine stops the leader's clock, so its lease appears valid. */
+  @Example
+  void rejectsLeaderIfVoterHasSeenLaterTerm() {
+    for (boolean leaseExpired : new boolean[] {false, true}) {
+      ResyncPlanner.LocalLog local =
+          new ResyncPlanner.LocalLog(
+              1, false, 7, leaseExpired, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
+      ResyncPlanner.Choice choice =
+          ResyncPlanner.choose(
+              local, OTHERS, List.of(peer(2, true, true, 5, 90, 5), peer(3, true, true, 0, 80, 6)));
+      assertThat(choice.source()).isNull();
+      assertThat(choice.complete()).isFalse();
+      assertThat(choice.reason()).contains("leads in term 5").contains("has seen term 6");
+    }
+  }
+
+  /** This replica campaigned in a term that no other replica saw. */
+  @Example
+  void acceptsOlderTermLeaderAfterLeaseExpiry() {
+    ResyncPlanner.LocalLog local =
+        new ResyncPlanner.LocalLog(
+            1, false, 7, true, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+    assertThat(choice.source().broker()).isEqualTo(2);
+  }
+
+  @Example
+  void waitsWhileOthersCanElectLeader() {
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(
+            local(true, 9, 2),
+            OTHERS,
+            List.of(peer(2, true, true, 0, 9, 2), peer(3, true, true, 0, 9, 2)));
+    assertThat(choice.source()).isNull();
+    assertThat(choice.complete()).isFalse();
+    assertThat(choice.reason()).contains("no leader yet; 2 of 3");
+  }
+
+  @Example
+  void withoutLeaderWaitsForAllReplicas() {
+    ResyncPlanner.Choice choice =
+        ResyncPlanner.choose(local(true, 9, 2), OTHERS, List.of(peer(2, true, true, 0, 9, 2)));
+    assertThat(choice.source()).isNull();
+    assertThat(choice.complete()).isFalse();
+    assertThat(choice.reason()).contains("no response from broker 3");
+  }
+
+  @Example
+  void withoutLeaderChoosesMostUpToDateLog() {
+    List<PeerLog> peers = List.of(peer(2, false, true, 0, 20, 3), peer(3, true, true, 0, 9, 4));
+    assertThat(ResyncPlanner.choose(local(true, 30, 3), OTHERS, peers).source().broker())
+        .as("a later term wins over a longer log")
+        .isEqualTo(3);
+    assertThat(ResyncPlanner.choose(local(true, 9, 4), OTHERS, peers).complete())
+        .as("the local log is equally up to date")
+        .isTrue();
+    assertThat(ResyncPlanner.choose(local(true, 8, 4), OTHERS, peers).source().broker())
+        .isEqualTo(3);
+  }
+
+  @Example
+  void withoutLeaderRequiresIntactLogs() {
+    PeerLog intact = peer(3, true, true, 0, 9, 2);
+    ResyncPlanner.Choice other =
+        ResyncPlanner.choose(
+            local(true, 9, 2), OTHERS, List.of(peer(2, false, false, 0, 3, 2), intact));
+    assertThat(other.complete()).isFalse();
+    assertThat(other.source()).isNull();
+    assertThat(other.reason()).contains("on broker 2 has lost entries");
+
+    ResyncPlanner.Choice self =
+        ResyncPlanner.choose(
+            local(false, 9, 2), OTHERS, List.of(peer(2, false, true, 0, 9, 2), intact));
+    assertThat(self.complete()).isFalse();
+    assertThat(self.reason()).contains("on broker 1 has lost entries");
+
+    ResyncPlanner.Choice gone =
+        ResyncPlanner.choose(local(true, 9, 2), OTHERS, List.of(absent(2), intact));
+    assertThat(gone.complete()).isFalse();
+    assertThat(gone.reason()).contains("on broker 2 has lost entries");
+  }
+
+  @Example
+  void singleReplicaIsCompleteOnlyIfIntact() {
+    assertThat(ResyncPlanner.choose(local(true, 9, 2), List.of(), List.of()).complete()).isTrue();
+    assertThat(ResyncPlanner.choose(local(false, 9, 2), List.of(), List.of()).complete()).isFalse();
+  }
+
+  /** Generates two logs with a common prefix and different terms after it. */
+  @Property
+  void keepsCommonPrefix(
+      @ForAll("terms") List<Integer> common,
+      @ForAll @IntRange(min = 0, max = 6) int ownMore,
+      @ForAll @IntRange(min = 0, max = 6) int sourceMore,
+      @ForAll @IntRange(min = 0, max = 12) int ownDropped,
+      @ForAll @IntRange(min = 0, max = 12) int sourceDropped) {
+    List<Integer> mine = new ArrayList<>(common);
+    List<Integer> its = new ArrayList<>(common);
+    int top = common.isEmpty() ? 0 : common.get(common.size() - 1);
+    for (int i = 0; i < ownMore; i++) {
+      mine.add(top + 1 + 2 * (i / 2));
+    }
+    for (int i = 0; i < sourceMore; i++) {
+      its.add(top + 2 + 2 * (i / 2));
+    }
+    long ownFirst = Math.min(ownDropped, mine.size()) + 1;
+    long sourceFirst = Math.min(sourceDropped, its.size()) + 1;
+    ResyncPlanner.LocalLog local =
+        new ResyncPlanner.LocalLog(
+            1,
+            true,
+            1,
+            false,
+            ownFirst,
+            mine.size(),
+            lastOf(mine, ownFirst),
+            table(mine, ownFirst));
+    PeerLog source =
+        new PeerLog(
+            2,
+            true,
+            true,
+            true,
+            99,
+            true,
+            sourceFirst,
+            0,
+            its.size(),
+            lastOf(its, sourceFirst),
+            table(its, sourceFirst),
+            List.of(),
+            false,
+            0);
+
+    long keep = ResyncPlanner.lastCommonIndex(local, source);
+    long first = Math.max(ownFirst, sourceFirst);
+    boolean overlap = common.size() >= first;
+    assertThat(keep).isEqualTo(overlap ? common.size() : first - 1);
+    assertThat(ResyncPlanner.needsReset(local, source, keep))
+        .isEqualTo(!overlap && !(ownFirst == 1 && sourceFirst == 1));
+  }
+
+  private static long lastOf(List<Integer> terms, long first) {
+    return terms.size() < first ? 0 : terms.get(terms.size() - 1);
+  }
+
+  private static EpochTable table(List<Integer> terms, long first) {
+    List<long[]> starts = new ArrayList<>();
+    for (int index = (int) first; index <= terms.size(); index++) {
+      long term = terms.get(index - 1);
+      if (starts.isEmpty() || starts.get(starts.size() - 1)[0] != term) {
+        starts.add(new long[] {term, index});
+      }
+    }
+    return EpochTable.of(
+        starts.stream().mapToLong(s -> s[0]).toArray(),
+        starts.stream().mapToLong(s -> s[1]).toArray());
+  }
+
+  @Provide
+  Arbitrary<List<Integer>> terms() {
+    return Arbitraries.integers()
+        .between(1, 5)
+        .list()
+        .ofMaxSize(12)
+        .map(list -> list.stream().sorted().toList());
+  }
+}
