@@ -10,6 +10,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.error.ClientClosedException;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.UnknownTopicException;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.net.BrokerAddress;
 import java.util.List;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.protocol.frame.ApiKind;
 import java.util.concurrent.CountDownLatch;

@@ -12,6 +12,8 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.RetryInPlace;

@@ -9,6 +9,7 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.PermanentFailureException;
 import io.millrace.client.error.RetryableFailureException;

@@ -14,6 +14,8 @@ import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.PermanentFailureException;

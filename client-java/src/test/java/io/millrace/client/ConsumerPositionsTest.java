@@ -9,6 +9,7 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.error.InvalidArgumentException;
 import io.millrace.client.error.RecordsLostException;

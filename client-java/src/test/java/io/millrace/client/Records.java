@@ -3,6 +3,7 @@ package io.millrace.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.List;

@@ -159,8 +159,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
       Partition partition = partitions.byGroup(view.spec().name());
       if (partition != null) {
         status
-            .setLogStart(partition.logStart())
-            .setCommittedEnd(partition.committedEnd())
+            .setLogStart(partition.logStartOffset())
+            .setCommittedEnd(partition.highWatermark())
             .setReadableEnd(partition.readableEnd());
       }
     }

@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.partition.FetchAnswer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.FetchHandle;
+import io.millrace.broker.partition.FetchedData;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchRequest;
@@ -36,7 +36,7 @@ public final class FetchHandler implements RequestHandler {
   }
 
   /** One fetch. Threads: the answer comes on any thread, also before {@link #watch}. */
-  private static final class Call implements Consumer<FetchAnswer> {
+  private static final class Call implements Consumer<FetchedData> {
 
     private final Responder responder;
     private volatile boolean answered;
@@ -57,7 +57,7 @@ public final class FetchHandler implements RequestHandler {
     }
 
     @Override
-    public void accept(FetchAnswer answer) {
+    public void accept(FetchedData answer) {
       answered = true;
       Runnable watching = forget;
       if (watching != null) {

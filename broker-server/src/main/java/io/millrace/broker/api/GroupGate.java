@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.MetadataState;
+import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionGroups;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.state.GroupNames;
@@ -84,7 +84,7 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
       concerned.add(partition(PartitionId.toBytes(key.topicId()), key.partition()));
     }
     for (Partition each : partitions.all()) {
-      if (each.leadingTerm() != 0 && each.groups().knows(group)) {
+      if (each.leaderTerm() != 0 && each.groups().knows(group)) {
         concerned.add(partition(each.id().topicIdBytes(), each.id().partition()));
       }
     }
@@ -100,7 +100,7 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
     /**
      * @param done gets the result exactly once, on any thread
      */
-    void ask(PartitionGroups groups, Consumer<R> done);
+    void ask(GroupOffsetManager groups, Consumer<R> done);
   }
 
   /**

@@ -83,7 +83,7 @@ public final class GroupListHandler implements RequestHandler {
               groupsByName.put(group.getGroup(), group.toBuilder().setRetentionLeftMillis(NEVER)));
     }
     for (Partition partition : partitions.all()) {
-      if (partition.leadingTerm() == 0) {
+      if (partition.leaderTerm() == 0) {
         continue;
       }
       for (String name : partition.groups().names()) {

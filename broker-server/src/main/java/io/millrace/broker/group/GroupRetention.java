@@ -26,7 +26,7 @@ public record GroupRetention(MetadataService metadata, PartitionLookup partition
   public Map<String, Long> leftMillis() {
     Map<String, Long> minByGroup = new TreeMap<>();
     for (Partition partition : partitions.all()) {
-      long retentionMillis = partition.leadingTerm() == 0 ? 0 : millisOf(partition);
+      long retentionMillis = partition.leaderTerm() == 0 ? 0 : millisOf(partition);
       if (retentionMillis == 0) {
         continue;
       }

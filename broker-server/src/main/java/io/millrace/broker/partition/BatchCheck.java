@@ -20,7 +20,7 @@ final class BatchCheck {
   private BatchCheck() {}
 
   /** Null when the batch may be appended. */
-  static ErrorInfo refusal(
+  static ErrorInfo rejection(
       PartitionId id, int maxBatchBytes, long nowMillis, ProduceBatch request, ByteBuffer batch) {
     if (!request.getTopicId().equals(id.topicIdBytes())
         || request.getPartition() != id.partition()) {

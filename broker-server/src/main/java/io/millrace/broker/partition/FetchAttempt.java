@@ -32,7 +32,7 @@ final class FetchAttempt {
   private boolean ready;
   private boolean failed;
   private boolean cutShort;
-  private boolean writeBehind;
+  private boolean writePending;
 
   FetchAttempt(FetchCoordinator.Context context, FetchRequest request, List<FetchTarget> targets) {
     this.context = context;
@@ -50,7 +50,7 @@ final class FetchAttempt {
       checks[i] = targets.get(i).check();
       ready |= checks[i] instanceof ReadCheck.Ready;
       failed |= checks[i] instanceof ReadCheck.Failed;
-      writeBehind |= checks[i] instanceof ReadCheck.Wait wait && wait.writeBehind();
+      writePending |= checks[i] instanceof ReadCheck.Wait wait && wait.writePending();
     }
     return failed || (ready && credit.any());
   }
@@ -61,7 +61,7 @@ final class FetchAttempt {
    * @param first index of the target that is served first
    * @return null when the fetch should wait
    */
-  FetchAnswer read(int first, boolean lastLook) {
+  FetchedData read(int first, boolean lastLook) {
     try {
       if (ready && credit.any()) {
         slice(first);
@@ -71,7 +71,7 @@ final class FetchAttempt {
         releaseSlices();
         return null;
       }
-      return answer();
+      return response();
     } catch (RuntimeException | Error e) {
       releaseSlices();
       throw e;
@@ -84,8 +84,8 @@ final class FetchAttempt {
   }
 
   /** Committed records wait for their local write. */
-  boolean writeBehind() {
-    return writeBehind;
+  boolean writePending() {
+    return writePending;
   }
 
   private void slice(int first) {
@@ -155,7 +155,7 @@ final class FetchAttempt {
       return slice;
     } catch (IOException | RuntimeException e) {
       if (e instanceof LogDamagedException damage) {
-        target.partition.damaged(damage);
+        target.partition.reportCorruption(damage);
       }
       checks[i] =
           ReadCheck.failed(
@@ -173,10 +173,10 @@ final class FetchAttempt {
     }
   }
 
-  private FetchAnswer answer() {
+  private FetchedData response() {
     if (!context.budget().tryTakeBytes(bytes)) {
       releaseSlices();
-      context.counters().fetchRefused(ErrorCode.THROTTLED);
+      context.counters().fetchRejected(ErrorCode.THROTTLED);
       return FetchCoordinator.throttled(
           "answers of "
               + context.budget().responseBytes()
@@ -192,7 +192,7 @@ final class FetchAttempt {
     }
   }
 
-  private FetchAnswer built() {
+  private FetchedData built() {
     FetchResponse.Builder response = FetchResponse.newBuilder();
     List<FetchSlice> inOrder = new ArrayList<>();
     long[] kept = credit.deliverUpTo(request);
@@ -218,7 +218,7 @@ final class FetchAttempt {
       context.counters().increment(Counter.CREDIT_EXCEEDED);
     }
     context.counters().add(Counter.FETCHED_BYTES, bytes);
-    return new FetchAnswer(response.build(), inOrder, bytes, context.budget());
+    return new FetchedData(response.build(), inOrder, bytes, context.budget());
   }
 
   private void describe(ReadCheck.Failed failure, FetchTarget target, FetchResult.Builder result) {
@@ -237,7 +237,7 @@ final class FetchAttempt {
     if (failure.truncated() != null) {
       result.setTruncated(failure.truncated());
     }
-    context.counters().fetchRefused(ErrorCode.of(failure.error().getCode()));
+    context.counters().fetchRejected(ErrorCode.of(failure.error().getCode()));
   }
 
   private void releaseSlices() {

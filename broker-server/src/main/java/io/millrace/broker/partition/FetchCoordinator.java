@@ -68,11 +68,11 @@ public final class FetchCoordinator implements AutoCloseable {
    *     release the answer. Never called for a fetch that was cancelled before it had an answer
    */
   public FetchHandle fetch(
-      FetchRequest request, PartitionLookup lookup, Consumer<FetchAnswer> done) {
+      FetchRequest request, PartitionLookup lookup, Consumer<FetchedData> done) {
     context.counters().increment(PartitionCounters.Counter.FETCHES);
-    ErrorInfo malformed = FetchRequestCheck.refusal(request, context.limits());
+    ErrorInfo malformed = FetchRequestCheck.rejection(request, context.limits());
     if (malformed != null) {
-      done.accept(refused(malformed, 0));
+      done.accept(rejected(malformed, 0));
       return () -> {};
     }
     PendingFetch fetch = new PendingFetch(this, context, request, targets(request, lookup), done);
@@ -123,20 +123,20 @@ public final class FetchCoordinator implements AutoCloseable {
     waiting.forEach(fetch -> fetch.complete(shuttingDown()));
   }
 
-  static FetchAnswer shuttingDown() {
-    return refused(ErrorCode.SHUTTING_DOWN.toInfo("the broker is stopping"), 0);
+  static FetchedData shuttingDown() {
+    return rejected(ErrorCode.SHUTTING_DOWN.toInfo("the broker is stopping"), 0);
   }
 
-  static FetchAnswer failed(Throwable cause) {
-    return refused(ErrorCode.SERVER_ERROR.toInfo("the fetch failed: " + cause), 0);
+  static FetchedData failed(Throwable cause) {
+    return rejected(ErrorCode.SERVER_ERROR.toInfo("the fetch failed: " + cause), 0);
   }
 
-  static FetchAnswer throttled(String why) {
-    return refused(ErrorCode.THROTTLED.toInfo(why + "; fetch again later"), THROTTLE_MILLIS);
+  static FetchedData throttled(String why) {
+    return rejected(ErrorCode.THROTTLED.toInfo(why + "; fetch again later"), THROTTLE_MILLIS);
   }
 
-  private static FetchAnswer refused(ErrorInfo error, int throttleMillis) {
-    return new FetchAnswer(
+  private static FetchedData rejected(ErrorInfo error, int throttleMillis) {
+    return new FetchedData(
         FetchResponse.newBuilder()
             .setContext(
                 ResponseContext.newBuilder().setError(error).setThrottleMillis(throttleMillis))

@@ -14,7 +14,7 @@ final class FetchRequestCheck {
   private FetchRequestCheck() {}
 
   /** Why the request is refused, naming field, value and limit; null = it is not. */
-  static ErrorInfo refusal(FetchRequest request, FetchLimits limits) {
+  static ErrorInfo rejection(FetchRequest request, FetchLimits limits) {
     int count = request.getPartitionsCount();
     if (count == 0 || count > limits.maxPartitions()) {
       return malformed(

@@ -45,10 +45,10 @@ final class FetchTarget {
     if (partition == null) {
       return ReadCheck.failed(missing);
     }
-    if (!group.isEmpty() && partition.notServing() == null) {
-      ErrorInfo refusal = partition.groups().fetchRefusal(group, request.getClaimEpoch());
-      if (refusal != null) {
-        return ReadCheck.failed(refusal);
+    if (!group.isEmpty() && partition.checkLeader() == null) {
+      ErrorInfo rejection = partition.groups().fetchRefusal(group, request.getClaimEpoch());
+      if (rejection != null) {
+        return ReadCheck.failed(rejection);
       }
       sent(request.getPosition());
     }
@@ -82,11 +82,11 @@ final class FetchTarget {
     if (partition != null) {
       long readableEnd = partition.readableEnd();
       result
-          .setTerm(partition.leadingTerm())
+          .setTerm(partition.leaderTerm())
           .setReadableEnd(readableEnd)
           .setLastStableOffset(readableEnd)
-          .setCommittedEnd(partition.committedEnd())
-          .setLogStart(partition.logStart());
+          .setCommittedEnd(partition.highWatermark())
+          .setLogStart(partition.logStartOffset());
     }
     return result;
   }

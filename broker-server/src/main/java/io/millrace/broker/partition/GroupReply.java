@@ -20,10 +20,10 @@ record GroupReply(GroupOutcome outcome, ErrorInfo error) {
   }
 
   /** Null when the command was taken. */
-  ErrorInfo refusal() {
+  ErrorInfo rejection() {
     if (outcome == null) {
       return error;
     }
-    return outcome.taken() ? null : outcome.error().toInfo(outcome.text());
+    return outcome.accepted() ? null : outcome.error().toInfo(outcome.text());
   }
 }

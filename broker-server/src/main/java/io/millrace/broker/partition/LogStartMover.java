@@ -51,21 +51,21 @@ final class LogStartMover {
   // ---------------------------------------------------------------------------------- by request
 
   void deleteRecords(DeleteRecordsPartition request, Consumer<DeleteRecordsResult> done) {
-    ErrorInfo refusal = partition.notServing();
+    ErrorInfo rejection = partition.checkLeader();
     long before = request.getBefore();
-    if (refusal == null) {
-      refusal = refusal(before, partition.committedEnd());
+    if (rejection == null) {
+      rejection = rejection(before, partition.highWatermark());
     }
-    if (refusal != null) {
-      Answers.give(done, result().setError(refusal).build());
-    } else if (before <= partition.removedBelow()) {
-      Answers.give(done, result().setLogStart(partition.logStart()).build());
+    if (rejection != null) {
+      Callbacks.run(done, result().setError(rejection).build());
+    } else if (before <= partition.replicatedLogStart()) {
+      Callbacks.run(done, result().setLogStart(partition.logStartOffset()).build());
     } else {
-      sequencer.moveLogStart(before, error -> Answers.give(done, moved(error)));
+      sequencer.moveLogStart(before, error -> Callbacks.run(done, moved(error)));
     }
   }
 
-  private ErrorInfo refusal(long before, long end) {
+  private ErrorInfo rejection(long before, long end) {
     if (before < 0) {
       return ErrorCode.MALFORMED_REQUEST.toInfo(
           partition.id()
@@ -95,7 +95,7 @@ final class LogStartMover {
 
   private DeleteRecordsResult moved(ErrorInfo error) {
     return error.getCode() == ErrorCode.NONE.number()
-        ? result().setLogStart(partition.logStart()).build()
+        ? result().setLogStart(partition.logStartOffset()).build()
         : result().setError(error).build();
   }
 
@@ -107,8 +107,8 @@ final class LogStartMover {
 
   // ----------------------------------------------------------------------------------- by limits
 
-  void retain(Retention retention) {
-    if (retention.isUnlimited() || partition.leadingTerm() == 0 || moving.get()) {
+  void retain(RetentionPolicy retention) {
+    if (retention.isUnlimited() || partition.leaderTerm() == 0 || moving.get()) {
       return;
     }
     if (!raft.hasQuorumContact()) {
@@ -117,11 +117,11 @@ final class LogStartMover {
     // In this order: every record of these segments that is below the end was appended at or before
     // the log time read last.
     List<SegmentStats> segments = log.prefix().segments();
-    long end = partition.committedEnd();
+    long end = partition.highWatermark();
     long logTime = partition.logTime();
-    long from = partition.logStart();
+    long from = partition.logStartOffset();
     long now = clock.millisForAge(retention.millis());
-    long to = retention.logStart(segments, from, end, logTime, now);
+    long to = retention.logStartOffset(segments, from, end, logTime, now);
     if (to > from && moving.compareAndSet(false, true)) {
       sequencer.moveLogStart(to, error -> ended(from, to, error));
     }

@@ -35,14 +35,14 @@ final class LogTimeline {
       return;
     }
     if (size == CAPACITY) {
-      thin();
+      downsample();
     }
     offsets[size] = offset;
     times[size] = logTime;
     size++;
   }
 
-  private void thin() {
+  private void downsample() {
     int kept = 0;
     for (int i = 0; i < size; i++) {
       if (i >= CAPACITY / 2 || i % 2 == 0) {

@@ -31,12 +31,12 @@ final class OffsetLookup {
   }
 
   ListOffsetsResult find(ListOffsetsPartition request) {
-    ErrorInfo notServing = partition.notServing();
+    ErrorInfo notServing = partition.checkLeader();
     if (notServing != null) {
       return result().setError(notServing).build();
     }
     return switch (request.getKind()) {
-      case OFFSET_EARLIEST -> result().setOffset(partition.logStart()).build();
+      case OFFSET_EARLIEST -> result().setOffset(partition.logStartOffset()).build();
       case OFFSET_LATEST -> latest();
       case OFFSET_TIMESTAMP -> byTime(request.getTimestamp());
       case UNRECOGNIZED ->
@@ -50,9 +50,9 @@ final class OffsetLookup {
 
   private ListOffsetsResult latest() {
     // The end first, the confirmation after it: leadership held when the end was read.
-    long end = partition.committedEnd();
+    long end = partition.highWatermark();
     if (!raft.hasQuorumContact()) {
-      ErrorInfo notServing = partition.notServing();
+      ErrorInfo notServing = partition.checkLeader();
       return result()
           .setError(
               notServing != null
@@ -67,7 +67,8 @@ final class OffsetLookup {
   private ListOffsetsResult byTime(long timestampMillis) {
     try {
       OffsetAndTimestamp found =
-          log.offsetForTimestamp(timestampMillis, partition.logStart(), partition.readableEnd());
+          log.offsetForTimestamp(
+              timestampMillis, partition.logStartOffset(), partition.readableEnd());
       return found == null
           ? latest()
           : result().setOffset(found.offset()).setTimestamp(found.timestampMillis()).build();
@@ -86,6 +87,6 @@ final class OffsetLookup {
         .setPartition(partition.id().partition())
         .setOffset(-1)
         .setTimestamp(-1)
-        .setTerm(partition.leadingTerm());
+        .setTerm(partition.leaderTerm());
   }
 }

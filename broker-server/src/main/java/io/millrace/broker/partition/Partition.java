@@ -8,8 +8,8 @@ import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
-import io.millrace.broker.state.GroupTable;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.common.ErrorCode;
@@ -49,21 +49,21 @@ public final class Partition implements ReplicaStateMachine {
   private final RaftGroup raft;
   private final PartitionLog log;
   private final PartitionState<Proposal.OfRecords> state;
-  private final ByteLimit byteLimit;
+  private final PartitionSizeLimit byteLimit;
   private final Sequencer sequencer;
-  private final PartitionGroups groups;
+  private final GroupOffsetManager groups;
   private final ReadRules readRules;
   private final OffsetLookup offsetLookup;
   private final LogStartMover logStartMover;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
 
   /** Written on the FSM thread; volatile for readers of all threads. */
-  private volatile long committedEnd;
+  private volatile long highWatermark;
 
   /** Of the last applied entry; FSM thread. */
   private long appliedTerm;
 
-  private volatile long logStart;
+  private volatile long logStartOffset;
 
   /** Written before the committed end of the records that follow it. */
   private volatile long logTime;
@@ -72,12 +72,12 @@ public final class Partition implements ReplicaStateMachine {
   private volatile long recordBytes;
 
   /** Term in which this replica leads and has started; 0 = it does not. */
-  private volatile long leadingTerm;
+  private volatile long leaderTerm;
 
   private volatile ErrorInfo stopReason;
 
   /** Waiters were woken for records whose local write was still to come. */
-  private volatile boolean writeBehind;
+  private volatile boolean writePending;
 
   /** Highest end that waiters were woken for; FSM thread. */
   private long wokenEnd;
@@ -95,10 +95,11 @@ public final class Partition implements ReplicaStateMachine {
     this.state =
         new PartitionState<>(
             new ProducerTable<>(settings.maxProducers()),
-            new GroupTable(environment.groupBudget()::changed));
-    this.byteLimit = new ByteLimit(id, settings.maxPartitionBytes(), log.prefix()::recordBytes);
+            new ConsumerGroupTable(environment.groupBudget()::changed));
+    this.byteLimit =
+        new PartitionSizeLimit(id, settings.maxPartitionBytes(), log.prefix()::recordBytes);
     this.sequencer = new Sequencer(id, settings, environment, raft, state.producers(), byteLimit);
-    this.groups = new PartitionGroups(this, state.groups(), sequencer, environment, raft, log);
+    this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment, raft, log);
     this.readRules = new ReadRules(id, raft, log);
     this.offsetLookup = new OffsetLookup(this, raft, log);
     this.logStartMover = new LogStartMover(this, sequencer, raft, log, environment.clock());
@@ -140,31 +141,31 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Removes what the topic's limits allow no longer; only a leader does anything. */
-  public void retain(Retention retention) {
+  public void applyRetention(RetentionPolicy retention) {
     logStartMover.retain(retention);
   }
 
   /** Appends an entry that changes nothing, if this replica leads. */
-  public void nudge() {
-    sequencer.moveLogStart(logStart, error -> {});
+  public void appendNoOp() {
+    sequencer.moveLogStart(logStartOffset, error -> {});
   }
 
   /** From now on it may hold so many bytes; 0 = any number. */
-  public void limitBytes(long maxBytes) {
+  public void setMaxBytes(long maxBytes) {
     byteLimit.set(maxBytes);
   }
 
   /** Claims and offsets of groups. */
-  public PartitionGroups groups() {
+  public GroupOffsetManager groups() {
     return groups;
   }
 
   ReadCheck checkRead(long position, long lastFetchedTerm) {
-    ErrorInfo notReadable = notServing();
+    ErrorInfo notReadable = checkLeader();
     if (notReadable != null) {
       return ReadCheck.failed(notReadable);
     }
-    return readRules.check(position, lastFetchedTerm, leadingTerm, logStart(), committedEnd);
+    return readRules.check(position, lastFetchedTerm, leaderTerm, logStartOffset(), highWatermark);
   }
 
   /** Reads files: not for event loops. */
@@ -178,18 +179,18 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** What was to be read is damaged here: another replica has to serve it, and to mend this one. */
-  void damaged(LogDamagedException damage) {
+  void reportCorruption(LogDamagedException damage) {
     raft.reportCorruption(damage);
   }
 
   /** Why this replica answers no reader; null = it does. */
-  ErrorInfo notServing() {
+  ErrorInfo checkLeader() {
     ErrorInfo stopped = stopReason;
     if (stopped != null) {
       return stopped;
     }
     // Raft knows first: the FSM thread can be waiting for the disk.
-    return leadingTerm == 0 || !raft.isLeader() ? ProduceResults.notLeading(id, raft) : null;
+    return leaderTerm == 0 || !raft.isLeader() ? ProduceResults.notLeading(id, raft) : null;
   }
 
   void addWaiter(FetchWaiter waiter) {
@@ -216,7 +217,7 @@ public final class Partition implements ReplicaStateMachine {
     long baseOffset = state.append(BatchHeader.recordCount(batch, batch.position()));
     // Before the receipt: an acknowledged record is readable here at once. Before the bytes:
     // whoever has counted them finds the records.
-    committedEnd = state.nextOffset();
+    highWatermark = state.nextOffset();
     recordBytes = recordBytes + batch.remaining();
     sequencer.recordsApplied(index, batch, baseOffset, term, local);
   }
@@ -233,10 +234,10 @@ public final class Partition implements ReplicaStateMachine {
         waiters.forEach(FetchWaiter::stateChanged);
       }
     } else if (entry instanceof ControlEntry.LogStart moved) {
-      state.advanceLogStart(moved.logStart());
-      environment.counters().add(Counter.RECORDS_REMOVED, state.logStart() - logStart);
-      logStart = state.logStart();
-      sequencer.logStartMoved(logStart);
+      state.advanceLogStart(moved.logStartOffset());
+      environment.counters().add(Counter.RECORDS_REMOVED, state.logStartOffset() - logStartOffset);
+      logStartOffset = state.logStartOffset();
+      sequencer.logStartMoved(logStartOffset);
     } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
@@ -245,13 +246,13 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void applyBatchEnd(long lastIndex) {
-    compareWithLog(lastIndex);
+    verifyLogEndOffset(lastIndex);
     // Control entries move no end, so they wake nobody.
-    if (committedEnd != wokenEnd) {
-      wokenEnd = committedEnd;
-      if (log.logEnd() < committedEnd) {
+    if (highWatermark != wokenEnd) {
+      wokenEnd = highWatermark;
+      if (log.logEnd() < highWatermark) {
         // Before the waiters look: who finds nothing yet is woken by the write.
-        writeBehind = true;
+        writePending = true;
       }
       waiters.forEach(FetchWaiter::dataArrived);
     }
@@ -262,14 +263,14 @@ public final class Partition implements ReplicaStateMachine {
    * file has to be read. A commit can come before the local write; there is nothing to compare
    * then, or only what the write will replace.
    */
-  private void compareWithLog(long lastIndex) {
-    long logEnd = log.logEnd();
+  private void verifyLogEndOffset(long lastIndex) {
+    long logEndOffset = log.logEnd();
     // Read twice: both values are from one moment if the end stood still meanwhile.
     boolean comparable =
         log.lastIndex() == lastIndex
             && log.termAt(lastIndex) == appliedTerm
-            && log.logEnd() == logEnd;
-    if (comparable && logEnd != state.nextOffset()) {
+            && log.logEnd() == logEndOffset;
+    if (comparable && logEndOffset != state.nextOffset()) {
       String what =
           id
               + ": offset "
@@ -277,7 +278,7 @@ public final class Partition implements ReplicaStateMachine {
               + " was counted up to entry "
               + lastIndex
               + ", the log has "
-              + logEnd;
+              + logEndOffset;
       environment.fault(what);
       throw new IllegalStateException(what);
     }
@@ -286,8 +287,8 @@ public final class Partition implements ReplicaStateMachine {
   @Override
   public void logWritten(long lastIndex) {
     sequencer.logWritten(lastIndex);
-    if (writeBehind && log.logEnd() >= committedEnd) {
-      writeBehind = false;
+    if (writePending && log.logEnd() >= highWatermark) {
+      writePending = false;
       waiters.forEach(FetchWaiter::dataArrived);
     }
   }
@@ -295,13 +296,13 @@ public final class Partition implements ReplicaStateMachine {
   @Override
   public void leaderStarted(long term) {
     sequencer.leaderStarted(term);
-    leadingTerm = term;
+    leaderTerm = term;
     waiters.forEach(FetchWaiter::stateChanged);
   }
 
   @Override
   public void leaderStopped(boolean sameTermMayResume) {
-    leadingTerm = 0;
+    leaderTerm = 0;
     sequencer.leaderStopped(sameTermMayResume);
     waiters.forEach(FetchWaiter::stateChanged);
   }
@@ -318,23 +319,23 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void restore(ByteString image, long index, long term) {
-    if (committedEnd != 0 || state.logTime() != 0) {
+    if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": restore after entries were applied");
     }
     state.restore(image);
     appliedTerm = term;
-    committedEnd = state.nextOffset();
-    wokenEnd = committedEnd;
-    logStart = state.logStart();
+    highWatermark = state.nextOffset();
+    wokenEnd = highWatermark;
+    logStartOffset = state.logStartOffset();
     logTime = state.logTime();
-    sequencer.logStartMoved(logStart);
+    sequencer.logStartMoved(logStartOffset);
     sequencer.timeApplied(state.logTime());
     groups.timeApplied(state.nextOffset(), state.logTime());
   }
 
   @Override
   public boolean isValidLogStart(long offset) {
-    return offset <= logStart;
+    return offset <= logStartOffset;
   }
 
   @Override
@@ -355,8 +356,8 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Undoes {@link #closeForTransfer} if no transfer was begun after all. */
-  public void reopenAfterNoTransfer() {
-    sequencer.reopenAfterNoTransfer();
+  public void cancelTransfer() {
+    sequencer.cancelTransfer();
   }
 
   /** The broker stops: answers everything that waits, takes nothing more. */
@@ -381,25 +382,23 @@ public final class Partition implements ReplicaStateMachine {
   // -------------------------------------------------------------------------------------- status
 
   /** Records below have been removed from all replicas. */
-  long removedBelow() {
-    return logStart;
+  long replicatedLogStart() {
+    return logStartOffset;
   }
 
   /** It leads and has entries under way, and the disks of a majority are too full for records. */
-  public boolean waitsForRoom() {
-    return leadingTerm != 0
-        && sequencer.inFlightEntries() > 0
-        && !raft.votersLowOnSpace().isEmpty();
+  public boolean isBlockedByFullDisks() {
+    return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
   }
 
   /** Tells all replicas that the log begins where this one's does, if it leads. */
-  public void beginAsHere() {
+  public void replicateLocalLogStart() {
     sequencer.moveLogStart(log.logStart(), error -> {});
   }
 
   /** First offset that can be read. */
-  public long logStart() {
-    return Math.max(logStart, log.logStart());
+  public long logStartOffset() {
+    return Math.max(logStartOffset, log.logStart());
   }
 
   /** Log time of the last applied TIME entry, 0 = there was none. */
@@ -408,18 +407,18 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Behind the last committed record that is applied here. */
-  public long committedEnd() {
-    return committedEnd;
+  public long highWatermark() {
+    return highWatermark;
   }
 
   /** Behind the last record that can be read here: committed, and written locally. */
   public long readableEnd() {
-    return Math.min(committedEnd, log.logEnd());
+    return Math.min(highWatermark, log.logEnd());
   }
 
   /** Term in which this replica leads and has started; 0 = it does not. */
-  public long leadingTerm() {
-    return leadingTerm;
+  public long leaderTerm() {
+    return leaderTerm;
   }
 
   long recordBytes() {
@@ -429,10 +428,10 @@ public final class Partition implements ReplicaStateMachine {
   public PartitionStatus status() {
     return new PartitionStatus(
         id,
-        leadingTerm,
-        logStart(),
+        leaderTerm,
+        logStartOffset(),
         log.logEnd(),
-        committedEnd,
+        highWatermark,
         readableEnd(),
         sequencer.inFlightEntries(),
         sequencer.inFlightBytes(),

@@ -22,7 +22,7 @@ public final class PartitionCounters {
     RECORDS_ACKNOWLEDGED,
     BYTES_ACKNOWLEDGED,
     /** Retries answered with the offset of the first attempt. */
-    DUPLICATES_ANSWERED,
+    DUPLICATES_ACKNOWLEDGED,
     /** Retries of a batch in flight, answered with its outcome. */
     DUPLICATES_PARKED,
     OUTCOMES_UNKNOWN,
@@ -32,8 +32,8 @@ public final class PartitionCounters {
     RECORDS_REMOVED,
     /** Control entries with what groups want. */
     GROUP_ENTRIES_PROPOSED,
-    CLAIMS_TAKEN,
-    COMMITS_TAKEN,
+    CLAIMS_ACCEPTED,
+    COMMITS_ACCEPTED,
     /** Claims, commits and fetches of an epoch that is not the newest. */
     GROUP_REQUESTS_FENCED,
     FETCHES,
@@ -51,8 +51,8 @@ public final class PartitionCounters {
   }
 
   private final Map<Counter, LongAdder> counters = new EnumMap<>(Counter.class);
-  private final Map<ErrorCode, LongAdder> refusedProduces = new EnumMap<>(ErrorCode.class);
-  private final Map<ErrorCode, LongAdder> refusedFetches = new EnumMap<>(ErrorCode.class);
+  private final Map<ErrorCode, LongAdder> rejectedProduces = new EnumMap<>(ErrorCode.class);
+  private final Map<ErrorCode, LongAdder> rejectedFetches = new EnumMap<>(ErrorCode.class);
 
   public PartitionCounters() {
     for (Counter counter : Counter.values()) {
@@ -60,8 +60,8 @@ public final class PartitionCounters {
     }
     for (ErrorCode code : ErrorCode.values()) {
       if (code != ErrorCode.NONE && code.number() < ErrorCode.BUFFER_FULL.number()) {
-        refusedProduces.put(code, new LongAdder());
-        refusedFetches.put(code, new LongAdder());
+        rejectedProduces.put(code, new LongAdder());
+        rejectedFetches.put(code, new LongAdder());
       }
     }
   }
@@ -74,12 +74,12 @@ public final class PartitionCounters {
     add(counter, 1);
   }
 
-  void produceRefused(ErrorCode code) {
-    refusedProduces.get(code).increment();
+  void produceRejected(ErrorCode code) {
+    rejectedProduces.get(code).increment();
   }
 
-  void fetchRefused(ErrorCode code) {
-    refusedFetches.get(code).increment();
+  void fetchRejected(ErrorCode code) {
+    rejectedFetches.get(code).increment();
   }
 
   public long value(Counter counter) {
@@ -87,22 +87,22 @@ public final class PartitionCounters {
   }
 
   /** Batches answered with this error. */
-  public long producesRefused(ErrorCode code) {
-    return refusedProduces.get(code).sum();
+  public long producesRejected(ErrorCode code) {
+    return rejectedProduces.get(code).sum();
   }
 
   /** Partitions of fetches answered with this error. */
-  public long fetchesRefused(ErrorCode code) {
-    return refusedFetches.get(code).sum();
+  public long fetchesRejected(ErrorCode code) {
+    return rejectedFetches.get(code).sum();
   }
 
   /** All values by name, in a fixed order. */
   public Map<String, Long> snapshot() {
     Map<String, Long> values = new LinkedHashMap<>();
     counters.forEach((counter, adder) -> values.put(lower(counter), adder.sum()));
-    refusedProduces.forEach(
+    rejectedProduces.forEach(
         (code, adder) -> values.put("produce_refused_" + lower(code), adder.sum()));
-    refusedFetches.forEach(
+    rejectedFetches.forEach(
         (code, adder) -> values.put("fetch_refused_" + lower(code), adder.sum()));
     return Collections.unmodifiableMap(values);
   }

@@ -18,7 +18,7 @@ import java.util.Objects;
  *     forgotten; longer than any delivery timeout, or a late retry could be stored twice
  * @param maxProducers producers remembered; more new ones are THROTTLED
  * @param maxPartitionBytes held at most when the partition starts, 0 = any number; later changes
- *     come by {@link Partition#limitBytes}
+ *     come by {@link Partition#setMaxBytes}
  */
 public record PartitionSettings(
     int maxRecordBytes,

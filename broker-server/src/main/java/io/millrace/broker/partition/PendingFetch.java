@@ -33,7 +33,7 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
   private final FetchCoordinator.Context context;
   private final FetchRequest request;
   private final List<FetchTarget> targets;
-  private final Consumer<FetchAnswer> done;
+  private final Consumer<FetchedData> done;
   private final boolean hasCredit;
 
   /** Looks asked for and not yet made; whoever raises it from 0 submits the task. */
@@ -59,7 +59,7 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
       FetchCoordinator.Context context,
       FetchRequest request,
       List<FetchTarget> targets,
-      Consumer<FetchAnswer> done) {
+      Consumer<FetchedData> done) {
     this.coordinator = coordinator;
     this.context = context;
     this.request = request;
@@ -72,9 +72,9 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
     targets.forEach(FetchTarget::noteSeen);
     if (request.getMaxWaitMillis() == 0) {
       expired = true;
-      look();
+      scheduleAttempt();
     } else if (newAttempt().check()) {
-      look();
+      scheduleAttempt();
     } else {
       park();
     }
@@ -90,7 +90,7 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
   public void dataArrived() {
     // Without credit new records change nothing; with minBytes only enough of them do.
     if (hasCredit && (request.getMinBytes() <= 1 || bytesArrived() >= request.getMinBytes())) {
-      look();
+      scheduleAttempt();
     }
   }
 
@@ -104,16 +104,16 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
 
   @Override
   public void stateChanged() {
-    look();
+    scheduleAttempt();
   }
 
   private void expire() {
     expired = true;
-    look();
+    scheduleAttempt();
   }
 
   /** Asks for a look on the executor. */
-  private void look() {
+  private void scheduleAttempt() {
     if (finished.get() || signals.getAndIncrement() != 0) {
       return;
     }
@@ -127,36 +127,36 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
   // -------------------------------------------------------------------------------------- looks
 
   private void run() {
-    int made = signals.get();
+    int handled = signals.get();
     do {
       if (finished.get()) {
         return;
       }
       try {
-        lookNow();
+        attempt();
       } catch (RuntimeException | Error e) {
         LOG.error("A fetch failed", e);
         complete(FetchCoordinator.failed(e));
         return;
       }
-      made = signals.addAndGet(-made);
-    } while (made != 0);
+      handled = signals.addAndGet(-handled);
+    } while (handled != 0);
   }
 
-  private void lookNow() {
-    boolean lastLook = expired;
+  private void attempt() {
+    boolean lastAttempt = expired;
     // Before the check: what arrives in between then counts as still to come.
     targets.forEach(FetchTarget::noteSeen);
     FetchAttempt attempt = newAttempt();
-    FetchAnswer answer = null;
-    if (attempt.check() || lastLook) {
-      answer = attempt.read(coordinator.firstTarget(targets.size()), lastLook);
+    FetchedData response = null;
+    if (attempt.check() || lastAttempt) {
+      response = attempt.read(coordinator.firstTarget(targets.size()), lastAttempt);
     }
-    if (answer != null) {
-      if (lastLook && request.getMaxWaitMillis() > 0) {
+    if (response != null) {
+      if (lastAttempt && request.getMaxWaitMillis() > 0) {
         context.counters().increment(Counter.FETCHES_EXPIRED);
       }
-      complete(answer);
+      complete(response);
       return;
     }
     bytesFound = attempt.bytesFound();
@@ -164,8 +164,8 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
       park();
       return;
     }
-    if (attempt.writeBehind()) {
-      lookAgainSoon();
+    if (attempt.writePending()) {
+      retryAfterLocalWrite();
     }
     if (request.getMinBytes() > 1) {
       // A wake-up during this look judged by the bytes of the look before.
@@ -209,9 +209,9 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
     }
     FetchAttempt again = newAttempt();
     if (again.check()) {
-      look();
-    } else if (again.writeBehind()) {
-      lookAgainSoon();
+      scheduleAttempt();
+    } else if (again.writePending()) {
+      retryAfterLocalWrite();
     }
   }
 
@@ -226,7 +226,7 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
    * at the moment at which they can be read: {@link Partition#logWritten} comes after its fsync,
    * and only when all that is committed is written, which on a slow disk may not be for long.
    */
-  private void lookAgainSoon() {
+  private void retryAfterLocalWrite() {
     if (!recheckSet.compareAndSet(false, true)) {
       return;
     }
@@ -236,7 +236,7 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
           .newTimeout(
               t -> {
                 recheckSet.set(false);
-                look();
+                scheduleAttempt();
               },
               WRITE_BEHIND_MILLIS,
               TimeUnit.MILLISECONDS);
@@ -247,14 +247,14 @@ final class PendingFetch implements FetchHandle, FetchWaiter {
 
   // ---------------------------------------------------------------------------------------- end
 
-  void complete(FetchAnswer answer) {
+  void complete(FetchedData response) {
     if (!finished.compareAndSet(false, true)) {
-      answer.release();
+      response.release();
       return;
     }
     unregister();
     try {
-      done.accept(answer);
+      done.accept(response);
     } catch (RuntimeException | Error e) {
       LOG.error("Could not hand over the answer of a fetch", e);
     }

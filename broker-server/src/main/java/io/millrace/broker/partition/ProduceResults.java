@@ -13,13 +13,13 @@ final class ProduceResults {
 
   private ProduceResults() {}
 
-  static ProduceResult receipt(
-      long baseOffset, long term, FsyncPolicy fsync, long logStart, boolean duplicate) {
+  static ProduceResult ack(
+      long baseOffset, long term, FsyncPolicy fsync, long logStartOffset, boolean duplicate) {
     return ProduceResult.newBuilder()
         .setBaseOffset(baseOffset)
         .setTerm(term)
         .setFsync(fsync)
-        .setLogStart(logStart)
+        .setLogStart(logStartOffset)
         .setDuplicate(duplicate)
         .build();
   }

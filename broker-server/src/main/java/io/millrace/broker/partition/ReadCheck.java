@@ -12,9 +12,9 @@ sealed interface ReadCheck {
   /**
    * Nothing yet.
    *
-   * @param writeBehind the next records are committed and the local write is about to follow
+   * @param writePending the next records are committed and the local write is about to follow
    */
-  record Wait(boolean writeBehind) implements ReadCheck {}
+  record Wait(boolean writePending) implements ReadCheck {}
 
   /**
    * Nothing, now or later, from this position at this replica.

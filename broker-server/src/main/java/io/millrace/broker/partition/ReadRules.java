@@ -28,53 +28,57 @@ final class ReadRules {
   }
 
   /**
-   * @param leadingTerm term in which this replica leads and has started
+   * @param leaderTerm term in which this replica leads and has started
    * @param lastFetchedTerm term of the batch before the position; 0 = not known to the reader
    */
   ReadCheck check(
-      long position, long lastFetchedTerm, long leadingTerm, long logStart, long committedEnd) {
-    if (position < logStart) {
-      return belowStart(position, logStart);
+      long position,
+      long lastFetchedTerm,
+      long leaderTerm,
+      long logStartOffset,
+      long highWatermark) {
+    if (position < logStartOffset) {
+      return belowStart(position, logStartOffset);
     }
-    if (lastFetchedTerm > leadingTerm) {
+    if (lastFetchedTerm > leaderTerm) {
       return ReadCheck.failed(
           ErrorCode.NOT_LEADER.toInfo(
               id
                   + ": the reader has seen term "
                   + lastFetchedTerm
                   + ", this broker leads in the older term "
-                  + leadingTerm));
+                  + leaderTerm));
     }
-    boolean olderTerm = lastFetchedTerm > 0 && lastFetchedTerm < leadingTerm;
+    boolean olderTerm = lastFetchedTerm > 0 && lastFetchedTerm < leaderTerm;
     if (olderTerm) {
-      long kept = Math.min(committedEnd, log.endOffsetOfTerm(lastFetchedTerm));
+      long kept = Math.min(highWatermark, log.endOffsetOfTerm(lastFetchedTerm));
       if (kept < position) {
-        return truncated(position, lastFetchedTerm, Math.max(kept, logStart));
+        return truncated(position, lastFetchedTerm, Math.max(kept, logStartOffset));
       }
     }
-    if (position > committedEnd) {
-      return beyondEnd(position, committedEnd);
+    if (position > highWatermark) {
+      return beyondEnd(position, highWatermark);
     }
-    long readableEnd = Math.min(committedEnd, log.logEnd());
+    long readableEnd = Math.min(highWatermark, log.logEnd());
     return position < readableEnd
         ? new ReadCheck.Ready(readableEnd)
-        : new ReadCheck.Wait(position < committedEnd);
+        : new ReadCheck.Wait(position < highWatermark);
   }
 
-  private ReadCheck belowStart(long position, long logStart) {
+  private ReadCheck belowStart(long position, long logStartOffset) {
     if (position < 0) {
       return ReadCheck.failed(
           ErrorCode.OFFSET_OUT_OF_RANGE.toInfo(
-              id + ": position " + position + " is negative; the log starts at " + logStart));
+              id + ": position " + position + " is negative; the log starts at " + logStartOffset));
     }
-    long lost = logStart - position;
+    long lost = logStartOffset - position;
     return new ReadCheck.Failed(
         ErrorCode.OFFSET_OUT_OF_RANGE.toInfo(
             id
                 + ": position "
                 + position
                 + " is below the log start "
-                + logStart
+                + logStartOffset
                 + ": "
                 + lost
                 + " records are gone"),
@@ -99,7 +103,7 @@ final class ReadRules {
   }
 
   /** Without a term the position proves nothing, unless this leader's end is surely fresh. */
-  private ReadCheck beyondEnd(long position, long committedEnd) {
+  private ReadCheck beyondEnd(long position, long highWatermark) {
     if (!raft.hasQuorumContact()) {
       return ReadCheck.failed(
           ErrorCode.NOT_READY.toInfo(
@@ -107,11 +111,11 @@ final class ReadRules {
                   + ": position "
                   + position
                   + " is above the committed end "
-                  + committedEnd
+                  + highWatermark
                   + " here, and no majority confirms that it is the newest"));
     }
     return ReadCheck.failed(
         ErrorCode.OFFSET_OUT_OF_RANGE.toInfo(
-            id + ": position " + position + " is above the committed end " + committedEnd));
+            id + ": position " + position + " is above the committed end " + highWatermark));
   }
 }

@@ -41,7 +41,7 @@ import java.util.function.Consumer;
  */
 final class Sequencer {
 
-  private enum Gate {
+  private enum State {
     NOT_LEADING,
     OPEN,
     /** A transfer drains or runs; opened by the next leaderStarted. */
@@ -59,20 +59,20 @@ final class Sequencer {
   private final ReentrantLock orderLock = new ReentrantLock();
 
   /** Answers of failures that raft reported inside propose; guarded by the order lock. */
-  private Answers failedWhileProposing = new Answers();
+  private Callbacks failedWhileProposing = new Callbacks();
 
   private final Object stateLock = new Object();
   private final LogClock logClock;
-  private final InFlight inFlight;
-  private long leadingTerm;
+  private final InFlightProposals inFlight;
+  private long leaderTerm;
   private ErrorInfo stopReason;
   private CompletableFuture<Void> drained;
 
   /** Written under the state lock; read without it for a cheap first look. */
-  private volatile Gate gate = Gate.NOT_LEADING;
+  private volatile State state = State.NOT_LEADING;
 
   /** For receipts only. */
-  private volatile long logStart;
+  private volatile long logStartOffset;
 
   Sequencer(
       PartitionId id,
@@ -80,7 +80,7 @@ final class Sequencer {
       PartitionEnvironment environment,
       RaftGroup raft,
       ProducerTable<Proposal.OfRecords> producers,
-      ByteLimit limit) {
+      PartitionSizeLimit limit) {
     this.id = id;
     this.settings = settings;
     this.environment = environment;
@@ -89,55 +89,57 @@ final class Sequencer {
     this.producers = producers;
     this.logClock = new LogClock(settings.producerExpiryMillis());
     this.inFlight =
-        new InFlight(id, settings, environment.appendBudget(), limit, raft::votersLowOnSpace);
+        new InFlightProposals(
+            id, settings, environment.appendBudget(), limit, raft::votersLowOnSpace);
   }
 
   // ------------------------------------------------------------------------------------- produce
 
   void produce(ProduceBatch request, ByteBuffer batch, Consumer<ProduceResult> done) {
-    ErrorInfo refusal = firstLook();
-    if (refusal == null) {
-      refusal =
-          BatchCheck.refusal(
+    ErrorInfo error = precheck();
+    if (error == null) {
+      error =
+          BatchCheck.rejection(
               id, settings.maxBatchBytes(), environment.clock().ownMillis(), request, batch);
     }
-    if (refusal != null) {
-      refuse(refusal, done);
+    if (error != null) {
+      reject(error, done);
       return;
     }
     BatchId batchId = BatchId.of(batch, batch.position());
     List<Proposal> proposals = new ArrayList<>(1);
-    ProduceResult answer;
-    Answers failed;
+    ProduceResult result;
+    Callbacks failed;
     orderLock.lock();
     try {
       synchronized (stateLock) {
-        answer = admit(request, batch, batchId, done, proposals);
+        result = admit(request, batch, batchId, done, proposals);
       }
       failed = propose(proposals);
     } finally {
       orderLock.unlock();
     }
-    if (answer != null && answer.hasError()) {
-      refuse(answer.getError(), done);
-    } else if (answer != null) {
-      Answers.give(done, answer);
+    if (result != null && result.hasError()) {
+      reject(result.getError(), done);
+    } else if (result != null) {
+      Callbacks.run(done, result);
     }
-    failed.give();
+    failed.run();
   }
 
   /**
    * Proposes that the log begins at an offset, behind a TIME entry if one is due: so log time has
    * reached what the move was decided by, also when nobody produces.
    *
-   * @param logStart at most the committed end as this leader has applied it, or replicas would stop
+   * @param logStartOffset at most the committed end as this leader has applied it, or replicas
+   *     would stop
    * @param done gets an empty error when the move is applied, else why it is not; exactly once, on
    *     any thread
    */
-  void moveLogStart(long logStart, Consumer<ErrorInfo> done) {
+  void moveLogStart(long logStartOffset, Consumer<ErrorInfo> done) {
     ByteBuffer entry =
         ControlBatch.encode(
-            ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(logStart).build());
+            ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(logStartOffset).build());
     command(entry, true, null, done);
   }
 
@@ -147,32 +149,32 @@ final class Sequencer {
    * @param outcomes gets what each command did when the entry is applied, before {@code done}
    * @param done as for {@link #moveLogStart}
    */
-  void groupCommands(
+  void appendGroupCommands(
       ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<ErrorInfo> done) {
     command(entry, false, outcomes, done);
   }
 
   private void command(
       ByteBuffer entry,
-      boolean behindTime,
+      boolean advanceLogTime,
       Consumer<List<GroupOutcome>> outcomes,
       Consumer<ErrorInfo> done) {
     List<Proposal> proposals = new ArrayList<>(2);
-    ErrorInfo refusal = firstLook();
-    Answers failed;
+    ErrorInfo error = precheck();
+    Callbacks failed;
     orderLock.lock();
     try {
-      if (refusal == null) {
+      if (error == null) {
         synchronized (stateLock) {
-          refusal = atGate(0);
-          if (refusal == null) {
-            refusal = inFlight.admit(0);
+          error = checkState(0);
+          if (error == null) {
+            error = inFlight.admit(0);
           }
-          if (refusal == null) {
-            if (behindTime) {
+          if (error == null) {
+            if (advanceLogTime) {
               addControlEntries(proposals);
             }
-            proposals.add(new Proposal.OfCommand(this, entry, leadingTerm, outcomes, done));
+            proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done));
             inFlight.add(proposals);
           }
         }
@@ -181,20 +183,20 @@ final class Sequencer {
     } finally {
       orderLock.unlock();
     }
-    if (refusal != null) {
-      Answers.give(done, refusal);
+    if (error != null) {
+      Callbacks.run(done, error);
     }
-    failed.give();
+    failed.run();
   }
 
-  private void refuse(ErrorInfo refusal, Consumer<ProduceResult> done) {
-    counters.produceRefused(ErrorCode.of(refusal.getCode()));
-    Answers.give(done, ProduceResults.error(refusal));
+  private void reject(ErrorInfo error, Consumer<ProduceResult> done) {
+    counters.produceRejected(ErrorCode.of(error.getCode()));
+    Callbacks.run(done, ProduceResults.error(error));
   }
 
   /** What needs no look at the batch. There are no lanes in these states, so none to close. */
-  private ErrorInfo firstLook() {
-    return switch (gate) {
+  private ErrorInfo precheck() {
+    return switch (state) {
       case NOT_LEADING -> ProduceResults.notLeading(id, raft);
       case STOPPED -> stopReason();
       case OPEN, TRANSFERRING -> null;
@@ -219,32 +221,32 @@ final class Sequencer {
       BatchId batchId,
       Consumer<ProduceResult> done,
       List<Proposal> proposals) {
-    ErrorInfo refusal = atGate(request.getExpectedTerm());
-    if (refusal == null && batchId != null) {
+    ErrorInfo error = checkState(request.getExpectedTerm());
+    if (error == null && batchId != null) {
       Decision<Proposal.OfRecords> decision = producers.decide(batchId, request.getResume());
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
-        counters.increment(Counter.DUPLICATES_ANSWERED);
-        return receipt(stored.baseOffset(), stored.term(), true);
+        counters.increment(Counter.DUPLICATES_ACKNOWLEDGED);
+        return ack(stored.baseOffset(), stored.term(), true);
       }
       if (decision instanceof Decision.DuplicatePending<Proposal.OfRecords> pending) {
         return park(pending.original(), done);
       }
-      if (decision instanceof Decision.Refuse<Proposal.OfRecords> refuse) {
-        refusal = refuse.code().toInfo(id + ": " + refuse.text());
-        forgetIdleProducers(proposals);
+      if (decision instanceof Decision.Reject<Proposal.OfRecords> reject) {
+        error = reject.code().toInfo(id + ": " + reject.text());
+        expireIdleProducers(proposals);
       }
     }
-    if (refusal == null) {
-      refusal = inFlight.admit(batch.remaining());
+    if (error == null) {
+      error = inFlight.admit(batch.remaining());
     }
-    if (refusal != null) {
-      if (batchId != null && gate != Gate.NOT_LEADING) {
-        producers.refused(batchId);
+    if (error != null) {
+      if (batchId != null && state != State.NOT_LEADING) {
+        producers.rejected(batchId);
       }
-      return ProduceResults.error(refusal);
+      return ProduceResults.error(error);
     }
     addControlEntries(proposals);
-    Proposal.OfRecords proposal = new Proposal.OfRecords(this, batch, leadingTerm, batchId, done);
+    Proposal.OfRecords proposal = new Proposal.OfRecords(this, batch, leaderTerm, batchId, done);
     proposals.add(proposal);
     inFlight.add(proposals);
     if (batchId != null) {
@@ -254,17 +256,17 @@ final class Sequencer {
     return null;
   }
 
-  private ErrorInfo atGate(long expectedTerm) {
-    return switch (gate) {
+  private ErrorInfo checkState(long expectedTerm) {
+    return switch (state) {
       case NOT_LEADING -> ProduceResults.notLeading(id, raft);
       case STOPPED -> stopReason;
       case TRANSFERRING ->
           ErrorCode.NOT_READY.toInfo(id + ": leadership is moving to another broker");
       case OPEN ->
-          expectedTerm == 0 || expectedTerm == leadingTerm
+          expectedTerm == 0 || expectedTerm == leaderTerm
               ? null
               : ErrorCode.STALE_TERM.toInfo(
-                  id + ": the request expects term " + expectedTerm + ", it is " + leadingTerm);
+                  id + ": the request expects term " + expectedTerm + ", it is " + leaderTerm);
     };
   }
 
@@ -279,7 +281,7 @@ final class Sequencer {
   }
 
   /** While too many are remembered every batch may be refused, and none brings the expiry along. */
-  private void forgetIdleProducers(List<Proposal> proposals) {
+  private void expireIdleProducers(List<Proposal> proposals) {
     boolean due = logClock.expiryDue(nowForAge(), producers.oldestLogTime());
     if (due && inFlight.admit(0) == null) {
       addControlEntries(proposals);
@@ -296,12 +298,12 @@ final class Sequencer {
     if (!logClock.timeDue(now)) {
       return;
     }
-    proposals.add(new Proposal.OfControl(this, logClock.timeEntry(now), leadingTerm));
+    proposals.add(new Proposal.OfControl(this, logClock.timeEntry(now), leaderTerm));
     logClock.timeProposed(now);
     counters.increment(Counter.TIME_ENTRIES_PROPOSED);
     long nowForAge = nowForAge();
     if (logClock.expiryDue(nowForAge, producers.oldestLogTime())) {
-      proposals.add(new Proposal.OfControl(this, logClock.expiryEntry(nowForAge), leadingTerm));
+      proposals.add(new Proposal.OfControl(this, logClock.expiryEntry(nowForAge), leaderTerm));
       logClock.expiryProposed();
     }
   }
@@ -311,13 +313,13 @@ final class Sequencer {
    *
    * @return answers of what raft refused at once, to be given when no lock is held
    */
-  private Answers propose(List<Proposal> proposals) {
+  private Callbacks propose(List<Proposal> proposals) {
     proposals.forEach(this::propose);
     if (failedWhileProposing.isEmpty()) {
-      return Answers.NONE;
+      return Callbacks.NONE;
     }
-    Answers failed = failedWhileProposing;
-    failedWhileProposing = new Answers();
+    Callbacks failed = failedWhileProposing;
+    failedWhileProposing = new Callbacks();
     return failed;
   }
 
@@ -330,8 +332,8 @@ final class Sequencer {
     }
   }
 
-  private ProduceResult receipt(long baseOffset, long term, boolean duplicate) {
-    return ProduceResults.receipt(baseOffset, term, settings.fsync(), logStart, duplicate);
+  private ProduceResult ack(long baseOffset, long term, boolean duplicate) {
+    return ProduceResults.ack(baseOffset, term, settings.fsync(), logStartOffset, duplicate);
   }
 
   // ---------------------------------------------------------------------- outcomes, FSM thread
@@ -363,11 +365,11 @@ final class Sequencer {
     }
     if (first != null) {
       counters.increment(Counter.BATCHES_ACKNOWLEDGED);
-      Answers.give(first, receipt(baseOffset, term, false));
+      Callbacks.run(first, ack(baseOffset, term, false));
     }
     if (!parked.isEmpty()) {
-      ProduceResult duplicate = receipt(baseOffset, term, true);
-      parked.forEach(done -> Answers.give(done, duplicate));
+      ProduceResult duplicate = ack(baseOffset, term, true);
+      parked.forEach(done -> Callbacks.run(done, duplicate));
     }
     complete(nowDrained);
   }
@@ -381,7 +383,7 @@ final class Sequencer {
         nowDrained = takeDrained();
       }
       if (first && own instanceof Proposal.OfCommand command) {
-        Answers.give(command.done, ErrorInfo.getDefaultInstance());
+        Callbacks.run(command.done, ErrorInfo.getDefaultInstance());
       }
       complete(nowDrained);
     }
@@ -401,7 +403,7 @@ final class Sequencer {
   }
 
   void logStartMoved(long newLogStart) {
-    logStart = newLogStart;
+    logStartOffset = newLogStart;
   }
 
   // ------------------------------------------------------------------------ outcomes, any thread
@@ -414,7 +416,7 @@ final class Sequencer {
   }
 
   void failed(Proposal proposal, ProposalFailure failure) {
-    Answers answers = new Answers();
+    Callbacks callbacks = new Callbacks();
     CompletableFuture<Void> nowDrained;
     synchronized (stateLock) {
       if (!inFlight.settle(proposal)) {
@@ -424,72 +426,72 @@ final class Sequencer {
         if (records.id != null) {
           producers.failed(records.id, records, failure.certainlyNotAppended());
         }
-        answerFailed(records, ProduceResults.failed(id, raft, failure), answers);
+        failBatch(records, ProduceResults.failed(id, raft, failure), callbacks);
       } else if (proposal instanceof Proposal.OfCommand command) {
-        answers.add(command.done, ProduceResults.failed(id, raft, failure));
+        callbacks.add(command.done, ProduceResults.failed(id, raft, failure));
       } else {
         logClock.forgetProposed();
       }
       nowDrained = takeDrained();
     }
     if (orderLock.isHeldByCurrentThread()) {
-      failedWhileProposing.addAll(answers);
+      failedWhileProposing.addAll(callbacks);
     } else {
-      answers.give();
+      callbacks.run();
     }
     complete(nowDrained);
   }
 
-  private void answerFailed(Proposal.OfRecords records, ErrorInfo error, Answers answers) {
+  private void failBatch(Proposal.OfRecords records, ErrorInfo error, Callbacks callbacks) {
     Consumer<ProduceResult> first = records.takeFirst();
     List<Consumer<ProduceResult>> parked = records.takeParked();
     int waiting = parked.size() + (first == null ? 0 : 1);
     ErrorCode code = ErrorCode.of(error.getCode());
     for (int i = 0; i < waiting; i++) {
-      counters.produceRefused(code);
+      counters.produceRejected(code);
     }
     if (code == ErrorCode.OUTCOME_UNKNOWN) {
       counters.add(Counter.OUTCOMES_UNKNOWN, waiting);
     }
     ProduceResult result = ProduceResults.error(error);
-    answers.add(first, result);
-    answers.addAll(parked, result);
+    callbacks.add(first, result);
+    callbacks.addAll(parked, result);
   }
 
   // ------------------------------------------------------------------------------------ leadership
 
   void leaderStarted(long term) {
-    Answers answers = new Answers();
+    Callbacks callbacks = new Callbacks();
     synchronized (stateLock) {
-      if (gate == Gate.STOPPED) {
+      if (state == State.STOPPED) {
         return;
       }
-      if (term == leadingTerm) {
+      if (term == leaderTerm) {
         // A transfer failed. What raft rejected meanwhile is not known here yet.
         producers.resumed();
       } else {
-        abandonInFlight("a newer term began before its outcome was reported", answers);
+        abandonInFlight("a newer term began before its outcome was reported", callbacks);
       }
-      leadingTerm = term;
+      leaderTerm = term;
       logClock.forgetProposed();
-      gate = Gate.OPEN;
+      state = State.OPEN;
     }
-    answers.give();
+    callbacks.run();
   }
 
   void leaderStopped(boolean sameTermMayResume) {
-    Answers answers = new Answers();
+    Callbacks callbacks = new Callbacks();
     CompletableFuture<Void> nowDrained;
     synchronized (stateLock) {
-      if (gate != Gate.STOPPED) {
-        gate = Gate.NOT_LEADING;
+      if (state != State.STOPPED) {
+        state = State.NOT_LEADING;
       }
       if (!sameTermMayResume) {
-        clearLanes("leadership was lost", answers);
+        clearPendingProducers("leadership was lost", callbacks);
       }
       nowDrained = takeDrained();
     }
-    answers.give();
+    callbacks.run();
     complete(nowDrained);
   }
 
@@ -501,10 +503,10 @@ final class Sequencer {
    */
   CompletableFuture<Void> closeForTransfer() {
     synchronized (stateLock) {
-      if (gate == Gate.OPEN) {
-        gate = Gate.TRANSFERRING;
+      if (state == State.OPEN) {
+        state = State.TRANSFERRING;
       }
-      if (gate != Gate.TRANSFERRING || inFlight.isEmpty()) {
+      if (state != State.TRANSFERRING || inFlight.isEmpty()) {
         return CompletableFuture.completedFuture(null);
       }
       if (drained == null) {
@@ -515,58 +517,58 @@ final class Sequencer {
   }
 
   /** Takes batches again. Only for a transfer that was never handed to raft. */
-  void reopenAfterNoTransfer() {
+  void cancelTransfer() {
     synchronized (stateLock) {
-      if (gate == Gate.TRANSFERRING) {
-        gate = Gate.OPEN;
+      if (state == State.TRANSFERRING) {
+        state = State.OPEN;
       }
     }
   }
 
   /** Answers everything; nothing is taken any more. */
   void stop(ErrorInfo reason) {
-    Answers answers = new Answers();
+    Callbacks callbacks = new Callbacks();
     CompletableFuture<Void> nowDrained;
     synchronized (stateLock) {
-      if (gate == Gate.STOPPED) {
+      if (state == State.STOPPED) {
         return;
       }
-      gate = Gate.STOPPED;
+      state = State.STOPPED;
       stopReason = reason;
-      abandonInFlight(reason.getText(), answers);
+      abandonInFlight(reason.getText(), callbacks);
       // The log may never write the rest: it goes with the group, and the budget stays.
       inFlight.written(Long.MAX_VALUE);
       nowDrained = takeDrained();
     }
-    answers.give();
+    callbacks.run();
     complete(nowDrained);
   }
 
   /** Under the state lock: their handles will not be applied here with an answer. */
-  private void abandonInFlight(String why, Answers answers) {
+  private void abandonInFlight(String reason, Callbacks callbacks) {
     for (Proposal proposal : inFlight.all()) {
       inFlight.settle(proposal);
       if (proposal instanceof Proposal.OfRecords records) {
-        answerFailed(records, ProduceResults.unknown(id, why), answers);
+        failBatch(records, ProduceResults.unknown(id, reason), callbacks);
       } else if (proposal instanceof Proposal.OfCommand command) {
-        answers.add(command.done, ProduceResults.unknown(id, why));
+        callbacks.add(command.done, ProduceResults.unknown(id, reason));
       }
     }
-    clearLanes(why, answers);
+    clearPendingProducers(reason, callbacks);
   }
 
-  private void clearLanes(String why, Answers answers) {
+  private void clearPendingProducers(String reason, Callbacks callbacks) {
     for (Proposal.OfRecords records : producers.clearPending()) {
       if (!inFlight.contains(records)) {
         // Told "unknown" before; only retries can wait. The others wait for raft's own answer.
-        answerFailed(records, ProduceResults.unknown(id, why), answers);
+        failBatch(records, ProduceResults.unknown(id, reason), callbacks);
       }
     }
   }
 
   /** Under the state lock: the future to complete behind it, or null. */
   private CompletableFuture<Void> takeDrained() {
-    if (drained == null || (gate == Gate.TRANSFERRING && !inFlight.isEmpty())) {
+    if (drained == null || (state == State.TRANSFERRING && !inFlight.isEmpty())) {
       return null;
     }
     CompletableFuture<Void> done = drained;

@@ -83,7 +83,7 @@ public final class LeaderTransfers implements AutoCloseable {
     LeaderDirectory.Key key = move.key();
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
-    if (partition == null || replica == null || partition.leadingTerm() == 0) {
+    if (partition == null || replica == null || partition.leaderTerm() == 0) {
       return CompletableFuture.completedFuture(
           new LeaderMover.Answer(false, "broker " + brokerId + " does not lead " + key));
     }
@@ -118,7 +118,7 @@ public final class LeaderTransfers implements AutoCloseable {
               if (ready && replica.transferLeadership(to)) {
                 return new LeaderMover.Answer(true, "");
               }
-              partition.reopenAfterNoTransfer();
+              partition.cancelTransfer();
               return new LeaderMover.Answer(
                   false,
                   failure == null
@@ -132,10 +132,10 @@ public final class LeaderTransfers implements AutoCloseable {
   public void transferAll(long maxMillis) throws InterruptedException {
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     List<Partition> led = beginTransfers(true);
-    while (led.stream().anyMatch(p -> p.leadingTerm() != 0) && System.nanoTime() < deadline) {
+    while (led.stream().anyMatch(p -> p.leaderTerm() != 0) && System.nanoTime() < deadline) {
       TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
     }
-    long kept = led.stream().filter(p -> p.leadingTerm() != 0).count();
+    long kept = led.stream().filter(p -> p.leaderTerm() != 0).count();
     LOG.info("Transferred leadership of {} of {} partitions", led.size() - kept, led.size());
   }
 

@@ -148,7 +148,7 @@ public final class LocalRaftGroups implements LedGroups {
   public void nudge(GroupKey key) {
     Partition partition = partitions.find(key.topicId(), key.partition());
     if (partition != null) {
-      partition.nudge();
+      partition.appendNoOp();
     }
   }
 

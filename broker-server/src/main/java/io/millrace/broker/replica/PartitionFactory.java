@@ -85,8 +85,8 @@ record PartitionFactory(
     @Override
     public void applyBatchEnd(long lastIndex) {
       partition.applyBatchEnd(lastIndex);
-      if (partition.logStart() != logStart) {
-        logStart = partition.logStart();
+      if (partition.logStartOffset() != logStart) {
+        logStart = partition.logStartOffset();
         changed.run();
       }
     }

@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.TopicEntry;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.Retention;
+import io.millrace.broker.partition.RetentionPolicy;
 import io.millrace.broker.raft.DeleteDelay;
 import io.millrace.broker.raft.Replica;
 import io.millrace.protocol.message.TopicSettings;
@@ -149,21 +149,22 @@ public final class RetentionManager implements AutoCloseable {
         return;
       }
       if (stalledLeaders.shouldStepDown(
-          group, partition.waitsForRoom(), replica.appliedIndex(), System.nanoTime())) {
+          group, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
         replica.stepDownAndRestart(
             "a majority of the replicas has no disk space for the uncommitted records");
         return;
       }
       if (!replica.verifyLogStart()) {
-        partition.beginAsHere();
+        partition.replicateLocalLogStart();
       }
       TopicSettings settings = topic.settings();
       replica.log().prefix().segmentLimits(settings.getSegmentBytes(), settings.getSegmentMillis());
-      partition.limitBytes(settings.getMaxPartitionBytes());
-      partition.retain(new Retention(settings.getRetentionMillis(), settings.getRetentionBytes()));
+      partition.setMaxBytes(settings.getMaxPartitionBytes());
+      partition.applyRetention(
+          new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
       long dueMillis =
           replica.deleteBelow(
-              partition.logStart(),
+              partition.logStartOffset(),
               delayFor(settings, times.deleteDelayMillis(), diskLevel.get()),
               () -> wake(group));
       if (dueMillis < times.checkMillis()) {

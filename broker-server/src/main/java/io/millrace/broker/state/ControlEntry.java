@@ -20,7 +20,7 @@ public sealed interface ControlEntry {
   record Time(long logTimeMillis) implements ControlEntry {}
 
   /** Records below are gone; a smaller value than before changes nothing. */
-  record LogStart(long logStart) implements ControlEntry {}
+  record LogStart(long logStartOffset) implements ControlEntry {}
 
   /** Producers whose last batch has a smaller log time are forgotten. */
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}

@@ -19,5 +19,5 @@ public sealed interface Decision<H> {
   record DuplicatePending<H>(H original) implements Decision<H> {}
 
   /** Do not append it. */
-  record Refuse<H>(ErrorCode code, String text) implements Decision<H> {}
+  record Reject<H>(ErrorCode code, String text) implements Decision<H> {}
 }

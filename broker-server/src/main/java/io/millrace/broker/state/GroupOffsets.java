@@ -15,7 +15,7 @@ public record GroupOffsets(
     long fenceEpoch,
     String member,
     boolean held,
-    Processed processed,
+    ProcessedOffsets processed,
     String metadata,
     long commitTimeMillis) {
 
@@ -39,10 +39,10 @@ public record GroupOffsets(
 
   GroupOffsets started(long offset) {
     return new GroupOffsets(
-        fenceEpoch, member, held, Processed.upTo(offset), metadata, commitTimeMillis);
+        fenceEpoch, member, held, ProcessedOffsets.upTo(offset), metadata, commitTimeMillis);
   }
 
-  GroupOffsets committed(Processed now, boolean release, String note, long timeMillis) {
+  GroupOffsets committed(ProcessedOffsets now, boolean release, String note, long timeMillis) {
     return new GroupOffsets(
         fenceEpoch, member, held && !release, now, note, Math.max(commitTimeMillis, timeMillis));
   }
@@ -73,7 +73,7 @@ public record GroupOffsets(
         image.getFenceEpoch(),
         image.getMember(),
         image.getHeld(),
-        image.getCommitted() ? Processed.of(image.getOffset(), image.getRangesList()) : null,
+        image.getCommitted() ? ProcessedOffsets.of(image.getOffset(), image.getRangesList()) : null,
         image.getMetadata(),
         image.getCommitTimeMillis());
   }

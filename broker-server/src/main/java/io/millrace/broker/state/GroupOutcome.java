@@ -9,18 +9,18 @@ import io.millrace.common.ErrorCode;
  * @param text why not
  * @param after what the partition knows of the group behind it
  * @param started a claim found no committed offset and set one
- * @param logStart at that place
- * @param committedEnd at that place
+ * @param logStartOffset at that place
+ * @param highWatermark at that place
  */
 public record GroupOutcome(
     ErrorCode error,
     String text,
     GroupOffsets after,
     boolean started,
-    long logStart,
-    long committedEnd) {
+    long logStartOffset,
+    long highWatermark) {
 
-  public boolean taken() {
+  public boolean accepted() {
     return error == ErrorCode.NONE;
   }
 }

@@ -27,17 +27,17 @@ public final class PartitionState<H> {
   private static final int IMAGE_VERSION_WITH_GROUPS = 2;
 
   private final ProducerTable<H> producers;
-  private final GroupTable groups;
+  private final ConsumerGroupTable groups;
   private long nextOffset;
-  private long logStart;
+  private long logStartOffset;
   private long logTime;
 
   /** With groups that nobody counts the bytes of. */
   public PartitionState(ProducerTable<H> producers) {
-    this(producers, new GroupTable(bytes -> {}));
+    this(producers, new ConsumerGroupTable(bytes -> {}));
   }
 
-  public PartitionState(ProducerTable<H> producers, GroupTable groups) {
+  public PartitionState(ProducerTable<H> producers, ConsumerGroupTable groups) {
     this.producers = producers;
     this.groups = groups;
   }
@@ -46,14 +46,14 @@ public final class PartitionState<H> {
     return producers;
   }
 
-  public GroupTable groups() {
+  public ConsumerGroupTable groups() {
     return groups;
   }
 
   /** Applies what groups want, in order; one outcome for each. */
   public List<GroupOutcome> apply(List<GroupCommand> commands) {
     List<GroupOutcome> outcomes = new ArrayList<>(commands.size());
-    commands.forEach(command -> outcomes.add(groups.apply(command, logStart, nextOffset)));
+    commands.forEach(command -> outcomes.add(groups.apply(command, logStartOffset, nextOffset)));
     return outcomes;
   }
 
@@ -77,7 +77,7 @@ public final class PartitionState<H> {
       throw new IllegalStateException(
           "log start would move to " + offset + ", beyond the end " + nextOffset);
     }
-    logStart = Math.max(logStart, offset);
+    logStartOffset = Math.max(logStartOffset, offset);
   }
 
   /** Behind the last applied record: the committed end. */
@@ -85,8 +85,8 @@ public final class PartitionState<H> {
     return nextOffset;
   }
 
-  public long logStart() {
-    return logStart;
+  public long logStartOffset() {
+    return logStartOffset;
   }
 
   /** Milliseconds since the epoch; 0 before the first TIME entry. */
@@ -99,7 +99,7 @@ public final class PartitionState<H> {
     return PartitionImage.newBuilder()
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
-        .setLogStart(logStart)
+        .setLogStart(logStartOffset)
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
         .addAllGroups(groups.toImage())
@@ -124,7 +124,7 @@ public final class PartitionState<H> {
               + IMAGE_VERSION_WITH_GROUPS);
     }
     nextOffset = image.getNextOffset();
-    logStart = image.getLogStart();
+    logStartOffset = image.getLogStart();
     logTime = image.getLogTimeMillis();
     producers.restore(image.getProducersList());
     groups.restore(image.getGroupsList());

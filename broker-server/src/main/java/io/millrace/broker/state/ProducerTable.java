@@ -36,7 +36,7 @@ import java.util.List;
 public final class ProducerTable<H> {
 
   private final CommittedProducers committed = new CommittedProducers();
-  private final ProducerLanes<H> lanes = new ProducerLanes<>();
+  private final PendingProducers<H> pendingProducers = new PendingProducers<>();
   private final int maxProducers;
 
   /**
@@ -47,33 +47,33 @@ public final class ProducerTable<H> {
     this.maxProducers = maxProducers;
   }
 
-  /** Changes nothing; follow it with {@link #accepted} or {@link #refused}. */
+  /** Changes nothing; follow it with {@link #accepted} or {@link #rejected}. */
   public Decision<H> decide(BatchId id, boolean resume) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
-    ProducerLanes.Lane<H> lane = lanes.get(id.producerId());
+    PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
     if (producer != null && id.epoch() < producer.epoch()) {
       return fenced(id, producer.epoch());
     }
-    if (lane != null && id.epoch() < lane.epoch()) {
-      return fenced(id, lane.epoch());
+    if (state != null && id.epoch() < state.epoch()) {
+      return fenced(id, state.epoch());
     }
     BatchWindow window = window(id, producer);
-    Decision<H> duplicate = duplicate(id, window, lane);
+    Decision<H> duplicate = duplicate(id, window, state);
     if (duplicate != null) {
       return duplicate;
     }
-    if (lane != null && lane.draining()) {
-      return refuse(
+    if (state != null && state.draining()) {
+      return reject(
           ErrorCode.OUT_OF_ORDER_SEQUENCE,
           id + ": the outcome of earlier batches in flight is not known yet; send again");
     }
     int first = id.firstSequence();
-    if (!resume && lane != null && lane.epoch() == id.epoch() && isAfterClosing(lane, first)) {
-      return refuse(
+    if (!resume && state != null && state.epoch() == id.epoch() && isBlocked(state, first)) {
+      return reject(
           ErrorCode.OUT_OF_ORDER_SEQUENCE,
-          id + ": sequence " + lane.closedAt() + " was refused and must be sent again first");
+          id + ": sequence " + state.blockedAt() + " was refused and must be sent again first");
     }
-    int last = lastSequence(id, window, lane);
+    int last = lastSequence(id, window, state);
     return last == Sequences.NONE
         ? decideUnknown(id, resume, producer != null)
         : decideKnown(id, resume, Sequences.next(last));
@@ -84,13 +84,14 @@ public final class ProducerTable<H> {
   }
 
   /** Of what is in flight, else of what is stored; NONE = the producer is unknown in its epoch. */
-  private int lastSequence(BatchId id, BatchWindow window, ProducerLanes.Lane<H> lane) {
-    int last = lane == null ? Sequences.NONE : lane.lastSequence(id.epoch());
+  private int lastSequence(BatchId id, BatchWindow window, PendingProducers.PendingState<H> state) {
+    int last = state == null ? Sequences.NONE : state.lastSequence(id.epoch());
     return last == Sequences.NONE && window != null ? window.newestSequence() : last;
   }
 
-  private Decision<H> duplicate(BatchId id, BatchWindow window, ProducerLanes.Lane<H> lane) {
-    H pending = lane == null ? null : lane.find(id);
+  private Decision<H> duplicate(
+      BatchId id, BatchWindow window, PendingProducers.PendingState<H> state) {
+    H pending = state == null ? null : state.find(id);
     if (pending != null) {
       return new Decision.DuplicatePending<>(pending);
     }
@@ -98,20 +99,20 @@ public final class ProducerTable<H> {
     return age < 0 ? null : new Decision.Duplicate<>(window.baseOffset(age), window.term(age));
   }
 
-  private boolean isAfterClosing(ProducerLanes.Lane<H> lane, int first) {
-    return lane.closedAt() != Sequences.NONE && Sequences.distance(lane.closedAt(), first) > 0;
+  private boolean isBlocked(PendingProducers.PendingState<H> state, int first) {
+    return state.blockedAt() != Sequences.NONE && Sequences.distance(state.blockedAt(), first) > 0;
   }
 
   private Decision<H> decideUnknown(BatchId id, boolean resume, boolean idIsKnown) {
     if (id.firstSequence() != 0 && !resume) {
-      return refuse(
+      return reject(
           ErrorCode.UNKNOWN_PRODUCER,
           id
               + " is not known here and does not start at sequence 0; resume with nothing else"
               + " unresolved");
     }
     if (!idIsKnown && committed.size() >= maxProducers) {
-      return refuse(
+      return reject(
           ErrorCode.THROTTLED,
           id
               + " is new, but this partition already remembers "
@@ -129,10 +130,10 @@ public final class ProducerTable<H> {
       return new Decision.Accept<>();
     }
     if (ahead > 0) {
-      return refuse(
+      return reject(
           ErrorCode.OUT_OF_ORDER_SEQUENCE, id + ": the next sequence here is " + expected);
     }
-    return refuse(
+    return reject(
         ErrorCode.SEQUENCE_BELOW_WINDOW,
         id
             + ": the next sequence here is "
@@ -143,33 +144,33 @@ public final class ProducerTable<H> {
   }
 
   private Decision<H> fenced(BatchId id, short epoch) {
-    return refuse(
+    return reject(
         ErrorCode.PRODUCER_FENCED, id + ": epoch " + epoch + " of this producer is in use");
   }
 
-  private Decision<H> refuse(ErrorCode code, String text) {
-    return new Decision.Refuse<>(code, text);
+  private Decision<H> reject(ErrorCode code, String text) {
+    return new Decision.Reject<>(code, text);
   }
 
   /** The batch is about to be proposed. */
   public void accepted(BatchId id, H handle) {
-    lanes.accepted(id, handle);
+    pendingProducers.accepted(id, handle);
   }
 
   /** The batch was not proposed, for whatever reason: closes the lane. */
-  public void refused(BatchId id) {
+  public void rejected(BatchId id) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
     if (producer != null && id.epoch() < producer.epoch()) {
       return;
     }
-    ProducerLanes.Lane<H> lane = lanes.get(id.producerId());
-    int last = lastSequence(id, window(id, producer), lane);
+    PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
+    int last = lastSequence(id, window(id, producer), state);
     if (last != Sequences.NONE
         && Sequences.distance(Sequences.next(last), id.firstSequence()) < 0) {
       // Too old to be taken ever again: waiting for it would keep the lane closed for good.
-      lanes.reopen(id);
+      pendingProducers.unblock(id);
     } else {
-      lanes.refused(id);
+      pendingProducers.rejected(id);
     }
   }
 
@@ -180,7 +181,7 @@ public final class ProducerTable<H> {
    */
   public H applied(BatchId id, long baseOffset, long term, long logTime) {
     committed.applied(id, baseOffset, term, logTime);
-    return lanes.applied(id);
+    return pendingProducers.applied(id);
   }
 
   /**
@@ -189,17 +190,17 @@ public final class ProducerTable<H> {
    * @param certainlyNotAppended false: it may still be applied, so it stays in flight
    */
   public void failed(BatchId id, H handle, boolean certainlyNotAppended) {
-    lanes.failed(id, handle, certainlyNotAppended);
+    pendingProducers.failed(id, handle, certainlyNotAppended);
   }
 
   /** Leadership of the same term goes on after an interruption. */
   public void resumed() {
-    lanes.resumed();
+    pendingProducers.resumed();
   }
 
   /** Leadership is lost: forgets the leader's part, returns the handles that were in flight. */
   public List<H> clearPending() {
-    return lanes.clear();
+    return pendingProducers.clear();
   }
 
   /** Forgets producers whose last batch has a smaller log time; returns how many. */
@@ -218,8 +219,8 @@ public final class ProducerTable<H> {
   }
 
   /** Lanes of the leader's part: with batches in flight, and closed without any. */
-  public int laneCount() {
-    return lanes.busyLanes() + lanes.idleLanes();
+  public int pendingCount() {
+    return pendingProducers.busyCount() + pendingProducers.idleCount();
   }
 
   public List<ProducerImage> toImage() {

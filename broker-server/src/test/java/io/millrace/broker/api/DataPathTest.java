@@ -361,7 +361,7 @@ class DataPathTest {
             code -> assertThat(code).isEqualTo(ErrorCode.NONE));
     assertThat(response.getResultsList().stream().map(ProduceResult::getBaseOffset).toList())
         .containsExactly(0L, -1L, -1L, -1L, -1L, -1L, -1L, -1L, 1L);
-    assertThat(partition.committedEnd()).isEqualTo(2);
+    assertThat(partition.highWatermark()).isEqualTo(2);
     assertThat(log.logEnd()).isEqualTo(2);
   }
 
@@ -450,7 +450,7 @@ class DataPathTest {
     assertThat(response.getResults(1).getError().getCode())
         .isEqualTo(ErrorCode.UNKNOWN_PARTITION.number());
     raft.release();
-    await().until(() -> partition.committedEnd() == 1);
+    await().until(() -> partition.highWatermark() == 1);
     assertThat(produce(batch("next")).getBaseOffset()).isEqualTo(1);
     assertThat(server.counters().errorCount()).isZero();
   }
@@ -476,7 +476,7 @@ class DataPathTest {
       client.read();
     }
     await().until(() -> server.inFlightRequests() == 0);
-    assertThat(partition.committedEnd()).isBetween(3L, 5L);
+    assertThat(partition.highWatermark()).isBetween(3L, 5L);
   }
 
   @Test

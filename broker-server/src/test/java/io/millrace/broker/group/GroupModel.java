@@ -4,8 +4,8 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOutcome;
-import io.millrace.broker.state.GroupTable;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
@@ -37,7 +37,7 @@ final class GroupModel {
 
   /** One partition: the real claims, and what was truly processed by anybody. */
   static final class Log {
-    final GroupTable table = new GroupTable(bytes -> {});
+    final ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
     final BitSet processed = new BitSet();
 
     GroupOutcome apply(GroupCommand.Builder command) {

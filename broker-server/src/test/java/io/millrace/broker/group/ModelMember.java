@@ -219,7 +219,7 @@ final class ModelMember {
   private void claim(GroupPartition partition, Held mine) {
     ModelMember other = model.worker(partition, this);
     GroupOutcome outcome = model.claim(partition, mine.epoch(), id);
-    if (!outcome.taken()) {
+    if (!outcome.accepted()) {
       held.remove(partition);
       membership.rejected(mine.claim, outcome.after().fenceEpoch()).forEach(this::hold);
       send();

@@ -58,8 +58,8 @@ class CheckpointProperties {
         apply(restored, i, log);
       }
       assertThat(restored.checkpoint()).isEqualTo(whole.checkpoint());
-      assertThat(restored.committedEnd()).isEqualTo(whole.committedEnd());
-      assertThat(restored.logStart()).isEqualTo(whole.logStart());
+      assertThat(restored.highWatermark()).isEqualTo(whole.highWatermark());
+      assertThat(restored.logStartOffset()).isEqualTo(whole.logStartOffset());
     }
   }
 

@@ -24,14 +24,14 @@ final class FetchFixture implements AutoCloseable {
   /** One fetch and what became of it. */
   static final class Fetch {
     FetchHandle handle;
-    FetchAnswer answer;
+    FetchedData response;
 
     boolean done() {
-      return answer != null;
+      return response != null;
     }
 
     FetchResult result(int i) {
-      return answer.header().getResults(i);
+      return response.header().getResults(i);
     }
 
     ErrorCode code(int i) {
@@ -39,8 +39,8 @@ final class FetchFixture implements AutoCloseable {
     }
 
     ErrorCode requestCode() {
-      return answer.header().getContext().hasError()
-          ? ErrorCode.of(answer.header().getContext().getError().getCode())
+      return response.header().getContext().hasError()
+          ? ErrorCode.of(response.header().getContext().getError().getCode())
           : ErrorCode.NONE;
     }
   }
@@ -51,7 +51,7 @@ final class FetchFixture implements AutoCloseable {
   final FetchCoordinator coordinator;
   final List<PartitionFixture> partitions = new ArrayList<>();
   SliceInspector inspector = SliceInspector.EVERY_HEADER;
-  private volatile boolean answeredTwice;
+  private volatile boolean respondedTwice;
 
   FetchFixture(Path directory, int count) {
     this(directory, count, new FetchBudget(1 << 26, 100));
@@ -114,9 +114,9 @@ final class FetchFixture implements AutoCloseable {
         coordinator.fetch(
             request.build(),
             this::find,
-            answer -> {
-              answeredTwice |= fetch.answer != null;
-              fetch.answer = answer;
+            response -> {
+              respondedTwice |= fetch.response != null;
+              fetch.response = response;
             });
     return fetch;
   }
@@ -161,7 +161,7 @@ final class FetchFixture implements AutoCloseable {
   public void close() {
     coordinator.close();
     partitions.forEach(PartitionFixture::close);
-    if (answeredTwice) {
+    if (respondedTwice) {
       throw new AssertionError("a fetch was answered twice");
     }
     for (PartitionFixture partition : partitions) {

@@ -32,7 +32,7 @@ class FetchTest {
   @TempDir private Path directory;
 
   private FetchFixture fixture;
-  private final List<Fetch> answered = new ArrayList<>();
+  private final List<Fetch> responded = new ArrayList<>();
 
   @BeforeEach
   void open() {
@@ -41,7 +41,7 @@ class FetchTest {
 
   @AfterEach
   void close() {
-    answered.forEach(fetch -> fetch.answer.release());
+    responded.forEach(fetch -> fetch.response.release());
     assertThat(fixture.budget.responseBytes()).isZero();
     assertThat(fixture.budget.waiting()).isZero();
     assertThat(fixture.counters.value(Counter.CONTROL_BATCHES_SERVED)).isZero();
@@ -54,7 +54,7 @@ class FetchTest {
 
   private Fetch answeredAtOnce(Fetch fetch) {
     assertThat(fetch.done()).as("answered at once").isTrue();
-    answered.add(fetch);
+    responded.add(fetch);
     return fetch;
   }
 
@@ -67,8 +67,8 @@ class FetchTest {
     partition(0).store(2);
     partition(0).produce(Batches.plain(5, 10)); // not committed
     Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(3)));
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(3L, 7L);
-    assertThat(fetch.result(0).getSize()).isEqualTo(fetch.answer.slices().get(0).bytes());
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L, 7L);
+    assertThat(fetch.result(0).getSize()).isEqualTo(fetch.response.slices().get(0).bytes());
     assertThat(fetch.result(0).getReadableEnd()).isEqualTo(9);
     assertThat(fetch.result(0).getCommittedEnd()).isEqualTo(9);
     assertThat(fetch.result(0).getLastStableOffset()).isEqualTo(9);
@@ -83,7 +83,7 @@ class FetchTest {
     partition(0).store(3);
     partition(0).store(4);
     Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(5)));
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(3L);
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(7);
   }
 
@@ -94,17 +94,17 @@ class FetchTest {
     Fetch fetch =
         answeredAtOnce(
             fixture.fetch(partition(2).from(0), partition(1).from(0), partition(0).from(0)));
-    assertThat(fetch.answer.header().getResultsCount()).isEqualTo(3);
+    assertThat(fetch.response.header().getResultsCount()).isEqualTo(3);
     assertThat(fetch.result(0).getPartition()).isEqualTo(2);
     assertThat(fetch.result(1).getPartition()).isEqualTo(1);
     assertThat(fetch.result(1).getSize()).isZero();
     assertThat(fetch.result(1).getDeliverUpTo()).isZero();
     assertThat(fetch.result(2).getPartition()).isZero();
-    assertThat(fetch.answer.slices()).hasSize(2);
-    assertThat(fetch.answer.slices().get(0).nextOffset()).isEqualTo(2);
-    assertThat(fetch.answer.bytes())
+    assertThat(fetch.response.slices()).hasSize(2);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(2);
+    assertThat(fetch.response.bytes())
         .isEqualTo((long) fetch.result(0).getSize() + fetch.result(2).getSize());
-    assertThat(fixture.budget.responseBytes()).isEqualTo(fetch.answer.bytes());
+    assertThat(fixture.budget.responseBytes()).isEqualTo(fetch.response.bytes());
   }
 
   @Test
@@ -118,8 +118,8 @@ class FetchTest {
             fixture.fetch(
                 request(partition(0).from(0), partition(1).from(0), partition(2).from(0))
                     .setMaxBytes(100)));
-    assertThat(fetch.answer.slices()).hasSize(1);
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(0L);
+    assertThat(fetch.response.slices()).hasSize(1);
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
   }
 
   @Test
@@ -149,16 +149,16 @@ class FetchTest {
     partition(1).store(1, 100);
     Fetch fetch =
         answeredAtOnce(fixture.fetch(partition(0).from(0).setMaxBytes(1), partition(1).from(0)));
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(0L);
-    assertThat(fetch.answer.slices()).hasSize(2);
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
+    assertThat(fetch.response.slices()).hasSize(2);
   }
 
   @Test
   void anAnswerIsReleasedOnce() {
     partition(0).store(1);
     Fetch fetch = fixture.fetch(partition(0).from(0));
-    fetch.answer.release();
-    assertThatThrownBy(fetch.answer::release).isInstanceOf(IllegalStateException.class);
+    fetch.response.release();
+    assertThatThrownBy(fetch.response::release).isInstanceOf(IllegalStateException.class);
   }
 
   // --------------------------------------------------------------------------------------- errors
@@ -173,10 +173,10 @@ class FetchTest {
                 partition(0).from(0).setPartition(9),
                 partition(0).from(0).setTopicId(ByteString.EMPTY)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.NONE);
-    assertThat(fetch.answer.slices()).hasSize(1);
+    assertThat(fetch.response.slices()).hasSize(1);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
     assertThat(fetch.code(2)).isEqualTo(ErrorCode.UNKNOWN_TOPIC);
-    assertThat(fixture.counters.fetchesRefused(ErrorCode.UNKNOWN_PARTITION)).isEqualTo(1);
+    assertThat(fixture.counters.fetchesRejected(ErrorCode.UNKNOWN_PARTITION)).isEqualTo(1);
   }
 
   @Test
@@ -282,10 +282,10 @@ class FetchTest {
     Fetch first = fixture.fetch(partition(0).from(0)); // alone, so larger than the budget
     Fetch second = answeredAtOnce(fixture.fetch(partition(0).from(0)));
     assertThat(second.requestCode()).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(second.answer.header().getContext().getThrottleMillis()).isPositive();
-    assertThat(second.answer.slices()).isEmpty();
-    first.answer.release();
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(0))).answer.slices()).hasSize(1);
+    assertThat(second.response.header().getContext().getThrottleMillis()).isPositive();
+    assertThat(second.response.slices()).isEmpty();
+    first.response.release();
+    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(0))).response.slices()).hasSize(1);
   }
 
   @Test
@@ -298,7 +298,7 @@ class FetchTest {
     for (int i = 0; i < 10; i++) {
       Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0)));
       assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
-      assertThat(fetch.answer.bytes()).isBetween(1000L, 12_500L);
+      assertThat(fetch.response.bytes()).isBetween(1000L, 12_500L);
     }
   }
 
@@ -315,7 +315,7 @@ class FetchTest {
     Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0), partition(1).from(0)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.STORAGE_ERROR);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.NONE);
-    assertThat(fetch.answer.slices()).hasSize(1);
+    assertThat(fetch.response.slices()).hasSize(1);
   }
 
   @Test
@@ -349,10 +349,10 @@ class FetchTest {
           fixture.fetch(request(partition(0).from(position)).setMaxBytes(1000).setMaxWaitMillis(0));
       fetches++;
       assertThat(fetch.done()).isTrue();
-      assertThat(fetch.answer.slices()).hasSize(1);
-      assertThat(baseOffsets(fetch.answer.slices().get(0))).startsWith(position);
-      position = fetch.answer.slices().get(0).nextOffset();
-      fetch.answer.release();
+      assertThat(fetch.response.slices()).hasSize(1);
+      assertThat(baseOffsets(fetch.response.slices().get(0))).startsWith(position);
+      position = fetch.response.slices().get(0).nextOffset();
+      fetch.response.release();
     }
     assertThat(fetches).isLessThanOrEqualTo(2);
     assertThat(fixture.counters.value(Counter.CONTROL_BATCHES_SERVED)).isZero();
@@ -366,7 +366,7 @@ class FetchTest {
     partition(0).store(500);
     Fetch fetch =
         answeredAtOnce(fixture.fetch(request(partition(0).from(0)).setPrefetchRecords(1)));
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(0L);
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(1);
   }
 
@@ -379,9 +379,9 @@ class FetchTest {
         answeredAtOnce(
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchRecords(100).setInFlightRecords(75)));
-    assertThat(fetch.answer.slices().get(0).nextOffset()).isBetween(20L, 30L);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isBetween(20L, 30L);
     assertThat(fetch.result(0).getDeliverUpTo())
-        .isEqualTo(Math.min(25, fetch.answer.slices().get(0).nextOffset()));
+        .isEqualTo(Math.min(25, fetch.response.slices().get(0).nextOffset()));
   }
 
   @Test
@@ -399,7 +399,7 @@ class FetchTest {
       delivered += fetch.result(i).getDeliverUpTo();
     }
     assertThat(delivered).isEqualTo(10);
-    assertThat(fetch.answer.slices()).hasSize(2);
+    assertThat(fetch.response.slices()).hasSize(2);
   }
 
   @Test
@@ -428,7 +428,7 @@ class FetchTest {
         answeredAtOnce(
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchBytes(5000).setInFlightBytes(4999)));
-    assertThat(baseOffsets(fetch.answer.slices().get(0))).containsExactly(0L);
+    assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
   }
 
   @Test
@@ -443,7 +443,7 @@ class FetchTest {
                     .setPrefetchRecords(1)
                     .setInFlightRecords(499)
                     .setMaxWaitMillis(0)));
-    assertThat(fetch.answer.slices()).isEmpty();
+    assertThat(fetch.response.slices()).isEmpty();
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(2);
   }
 

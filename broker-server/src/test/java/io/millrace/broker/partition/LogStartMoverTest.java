@@ -49,7 +49,7 @@ class LogStartMoverTest {
             .setPartition(fixture.id.partition())
             .setBefore(before)
             .build(),
-        answer -> assertThat(result.complete(answer)).as("answered once").isTrue());
+        response -> assertThat(result.complete(response)).as("answered once").isTrue());
     return result;
   }
 
@@ -86,7 +86,7 @@ class LogStartMoverTest {
     fixture.store(5);
     CompletableFuture<DeleteRecordsResult> deletion = delete(7);
     assertThat(deletion).isNotDone();
-    assertThat(fixture.partition.logStart()).isZero();
+    assertThat(fixture.partition.logStartOffset()).isZero();
     fixture.raft.commitAll();
 
     assertThat(code(deletion)).isEqualTo(ErrorCode.NONE);
@@ -151,7 +151,7 @@ class LogStartMoverTest {
     CompletableFuture<DeleteRecordsResult> deletion = delete(5);
     fixture.raft.stepDown(2, 0);
     assertThat(code(deletion)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
-    assertThat(fixture.partition.logStart()).isZero();
+    assertThat(fixture.partition.logStartOffset()).isZero();
   }
 
   @Test
@@ -181,8 +181,8 @@ class LogStartMoverTest {
     fixture.raft.commitAll();
     Partition restored = fixture.newPartition();
     restored.restore(fixture.partition.checkpoint(), 3, 1);
-    assertThat(restored.logStart()).isEqualTo(4);
-    assertThat(restored.committedEnd()).isEqualTo(10);
+    assertThat(restored.logStartOffset()).isEqualTo(4);
+    assertThat(restored.highWatermark()).isEqualTo(10);
   }
 
   // ----------------------------------------------------------------------------------- by limits
@@ -190,22 +190,22 @@ class LogStartMoverTest {
   @Test
   void anIdleTopicIsEmptiedInLogTime() throws Exception {
     fixture.store(10);
-    Retention retention = new Retention(10_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
     fixture.clock.millis += 10_999;
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
 
     fixture.clock.millis += 1;
-    fixture.partition.retain(retention);
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
+    fixture.partition.applyRetention(retention);
     assertThat(fixture.raft.inFlight()).as("one move at a time").isEqualTo(2);
     fixture.raft.commitAll();
     assertThat(controls())
         .containsExactly(ControlType.TIME, ControlType.TIME, ControlType.LOG_START);
-    assertThat(fixture.partition.logStart()).isEqualTo(10);
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(10);
 
     fixture.clock.millis += 100_000;
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     assertThat(fixture.raft.inFlight()).as("an empty topic needs nothing").isZero();
   }
 
@@ -213,16 +213,16 @@ class LogStartMoverTest {
   void aMoveThatFailedIsTriedAgain() {
     fixture.store(10);
     fixture.clock.millis += 60_000;
-    Retention retention = new Retention(10_000, 0);
-    fixture.partition.retain(retention);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
+    fixture.partition.applyRetention(retention);
     fixture.raft.failInFlight(1, false);
     fixture.raft.commitAll();
-    assertThat(fixture.partition.logStart()).isZero();
+    assertThat(fixture.partition.logStartOffset()).isZero();
     // Log time has moved, and this log closes no segment because of its age.
     fixture.clock.millis += 11_000;
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     fixture.raft.commitAll();
-    assertThat(fixture.partition.logStart()).isEqualTo(10);
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(10);
   }
 
   @Test
@@ -230,7 +230,7 @@ class LogStartMoverTest {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     fixture.clock.millis += 60_000;
-    fixture.partition.retain(new Retention(10_000, 0));
+    fixture.partition.applyRetention(new RetentionPolicy(10_000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -239,26 +239,26 @@ class LogStartMoverTest {
     fixture.clock.millis += 100_000;
     fixture.store(10);
     fixture.clock.millis += -90_000;
-    fixture.partition.retain(new Retention(1000, 0));
+    fixture.partition.applyRetention(new RetentionPolicy(1000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
   @Test
   void aStepOfTheClockMakesNoRecordOld() {
     fixture.store(10);
-    Retention retention = new Retention(100_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(100_000, 0);
     fixture.clock.step(Duration.ofDays(365).toMillis());
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
 
     fixture.store(5);
     fixture.clock.millis += 99_999;
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
     fixture.clock.millis += 1001;
-    fixture.partition.retain(retention);
+    fixture.partition.applyRetention(retention);
     fixture.raft.commitAll();
-    assertThat(fixture.partition.logStart()).isEqualTo(15);
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(15);
   }
 
   @Test
@@ -266,7 +266,7 @@ class LogStartMoverTest {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     fixture.raft.quorumContact = false;
-    fixture.partition.retain(new Retention(10_000, 0));
+    fixture.partition.applyRetention(new RetentionPolicy(10_000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -278,10 +278,10 @@ class LogStartMoverTest {
     List<SegmentStats> segments = fixture.log.prefix().segments();
     assertThat(segments).hasSizeGreaterThan(5);
     long limit = 4_000_000;
-    fixture.partition.retain(new Retention(0, limit));
+    fixture.partition.applyRetention(new RetentionPolicy(0, limit));
     fixture.raft.commitAll();
 
-    long start = fixture.partition.logStart();
+    long start = fixture.partition.logStartOffset();
     assertThat(segments).extracting(SegmentStats::baseOffset).contains(start);
     long left =
         segments.stream().filter(s -> s.baseOffset() >= start).mapToLong(SegmentStats::bytes).sum();

@@ -75,7 +75,7 @@ class LongPollRaceTest {
     assertThat(budget.responseBytes()).isZero();
   }
 
-  private FetchHandle fetch(long[] positions, Consumer<FetchAnswer> done) {
+  private FetchHandle fetch(long[] positions, Consumer<FetchedData> done) {
     FetchRequest.Builder request =
         FetchRequest.newBuilder()
             .setMinBytes(1)
@@ -92,29 +92,29 @@ class LongPollRaceTest {
   private final class LoopingReader {
     private final long[] positions = new long[PARTITIONS];
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
-    private volatile int answers;
+    private volatile int responses;
 
     void fetchNext() {
       fetch(positions, this::take);
     }
 
-    private void take(FetchAnswer answer) {
+    private void take(FetchedData response) {
       try {
-        assertThat(answer.header().getContext().hasError()).isFalse();
-        var slices = answer.slices().iterator();
+        assertThat(response.header().getContext().hasError()).isFalse();
+        var slices = response.slices().iterator();
         for (int i = 0; i < PARTITIONS; i++) {
-          assertThat(answer.header().getResults(i).hasError()).isFalse();
-          if (answer.header().getResults(i).getSize() > 0) {
+          assertThat(response.header().getResults(i).hasError()).isFalse();
+          if (response.header().getResults(i).getSize() > 0) {
             var slice = slices.next();
             assertThat(slice.baseOffset()).isEqualTo(positions[i]);
             positions[i] = slice.nextOffset();
           }
         }
-        answers++;
+        responses++;
       } catch (Throwable e) {
         finished.completeExceptionally(e);
       } finally {
-        answer.release();
+        response.release();
       }
       if (positions[0] == BATCHES && positions[1] == BATCHES) {
         finished.complete(null);
@@ -183,12 +183,12 @@ class LongPollRaceTest {
     CountDownLatch ended = new CountDownLatch(1);
     Future<?> writer = threads.submit(rounds(rounds, start, ended, round -> written.store(1)));
     for (int round = 0; round < rounds; round++) {
-      CompletableFuture<FetchAnswer> answer = new CompletableFuture<>();
+      CompletableFuture<FetchedData> response = new CompletableFuture<>();
       start.await(10, TimeUnit.SECONDS);
       // Registration takes a microsecond, a commit many: sweep over them.
       spin(random.nextInt(150_000));
-      fetch(new long[] {round, 0}, answer::complete);
-      FetchAnswer got = answer.get(5, TimeUnit.SECONDS);
+      fetch(new long[] {round, 0}, response::complete);
+      FetchedData got = response.get(5, TimeUnit.SECONDS);
       assertThat(got.slices()).hasSize(1);
       got.release();
     }
@@ -210,7 +210,7 @@ class LongPollRaceTest {
     int rounds = 1500;
     CyclicBarrier start = new CyclicBarrier(3);
     AtomicReference<FetchHandle> current = new AtomicReference<>();
-    AtomicInteger answers = new AtomicInteger();
+    AtomicInteger responses = new AtomicInteger();
     CountDownLatch ended = new CountDownLatch(3);
     PartitionFixture written = partitions.get(0);
     threads.submit(rounds(rounds, start, ended, round -> written.store(1)));
@@ -234,12 +234,12 @@ class LongPollRaceTest {
               AtomicInteger once = new AtomicInteger();
               current.set(
                   fetch(
-                      new long[] {written.partition.committedEnd(), 0},
-                      answer -> {
-                        answer.release();
-                        answers.incrementAndGet();
+                      new long[] {written.partition.highWatermark(), 0},
+                      response -> {
+                        response.release();
+                        responses.incrementAndGet();
                         if (once.incrementAndGet() > 1) {
-                          answers.addAndGet(1_000_000);
+                          responses.addAndGet(1_000_000);
                         }
                       }));
             }));
@@ -248,8 +248,8 @@ class LongPollRaceTest {
     await()
         .atMost(Duration.ofSeconds(10))
         .untilAsserted(() -> assertThat(budget.waiting()).isZero());
-    assertThat(answers.get()).isBetween(1, rounds);
-    assertThat(answers.get() + counters.value(Counter.FETCHES_CANCELLED)).isEqualTo(rounds);
+    assertThat(responses.get()).isBetween(1, rounds);
+    assertThat(responses.get() + counters.value(Counter.FETCHES_CANCELLED)).isEqualTo(rounds);
     assertThat(written.partition.status().waitingFetches()).isZero();
     assertThat(timer.pendingTimeouts()).isLessThan(rounds);
   }

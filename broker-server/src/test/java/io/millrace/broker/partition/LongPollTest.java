@@ -44,7 +44,7 @@ class LongPollTest {
   @AfterEach
   void close() {
     fixture.close();
-    fetches.stream().filter(Fetch::done).forEach(fetch -> fetch.answer.release());
+    fetches.stream().filter(Fetch::done).forEach(fetch -> fetch.response.release());
     assertThat(fixture.budget.responseBytes()).isZero();
     assertThat(fixture.budget.waiting()).isZero();
     assertThat(first.partition.status().waitingFetches()).isZero();
@@ -124,7 +124,7 @@ class LongPollTest {
     assertThat(fetch.done()).isFalse();
     fixture.timer.advance(1);
     assertThat(fetch.done()).isTrue();
-    assertThat(fetch.answer.slices()).isEmpty();
+    assertThat(fetch.response.slices()).isEmpty();
     assertThat(fetch.result(0).getCommittedEnd()).isEqualTo(3);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(3);
     assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
@@ -216,7 +216,7 @@ class LongPollTest {
     Fetch two = fetchBoth();
     Fetch three = fetchBoth();
     assertThat(three.requestCode()).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(three.answer.header().getContext().getThrottleMillis()).isPositive();
+    assertThat(three.response.header().getContext().getThrottleMillis()).isPositive();
     one.handle.cancel();
     assertThat(fetchBoth().done()).isFalse();
     assertThat(two.done()).isFalse();
@@ -233,8 +233,8 @@ class LongPollTest {
     assertThat(fetch.done()).isFalse();
     first.store(1, 400);
     assertThat(fetch.done()).isTrue();
-    assertThat(fetch.answer.bytes()).isGreaterThanOrEqualTo(1000);
-    assertThat(fetch.answer.slices()).hasSize(2);
+    assertThat(fetch.response.bytes()).isGreaterThanOrEqualTo(1000);
+    assertThat(fetch.response.slices()).hasSize(2);
   }
 
   @Test
@@ -246,7 +246,7 @@ class LongPollTest {
     assertThat(fetch.done()).isTrue();
     Fetch timed = fetch(request(first.from(0)).setMinBytes(100_000));
     fixture.timer.advance(500);
-    assertThat(timed.answer.slices()).hasSize(1);
+    assertThat(timed.response.slices()).hasSize(1);
   }
 
   @Test
@@ -307,8 +307,8 @@ class LongPollTest {
     assertThat(bytes.done()).isFalse();
     fixture.timer.advance(500);
     assertThat(records.done()).isTrue();
-    assertThat(records.answer.slices()).isEmpty();
-    assertThat(bytes.answer.slices()).isEmpty();
+    assertThat(records.response.slices()).isEmpty();
+    assertThat(bytes.response.slices()).isEmpty();
     assertThat(records.result(0).getReadableEnd()).isEqualTo(5);
   }
 

@@ -58,7 +58,7 @@ class PartitionTest {
     fixture.raft.commitForeign(noOp(), ControlBatch.encode(ControlType.CONF.code(), new byte[4]));
     assertThat(fixture.store(2)).isEqualTo(3);
     assertThat(fixture.store(1)).isEqualTo(5);
-    assertThat(fixture.partition.committedEnd()).isEqualTo(6);
+    assertThat(fixture.partition.highWatermark()).isEqualTo(6);
     assertThat(fixture.log.logEnd()).isEqualTo(6);
     assertThat(fixture.partition.readableEnd()).isEqualTo(6);
   }
@@ -80,7 +80,7 @@ class PartitionTest {
     CompletableFuture<Long> endAtReceipt = new CompletableFuture<>();
     fixture
         .produce(Batches.plain(4, 10))
-        .thenRun(() -> endAtReceipt.complete(fixture.partition.committedEnd()));
+        .thenRun(() -> endAtReceipt.complete(fixture.partition.highWatermark()));
     fixture.raft.commitAll();
     assertThat(endAtReceipt).isCompletedWithValue(4L);
   }
@@ -90,7 +90,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.raft.writeBeforeApply = false;
     fixture.store(4);
-    assertThat(fixture.partition.committedEnd()).isEqualTo(4);
+    assertThat(fixture.partition.highWatermark()).isEqualTo(4);
     assertThat(fixture.partition.readableEnd()).isZero();
     fixture.raft.writeLog();
     assertThat(fixture.partition.readableEnd()).isEqualTo(4);
@@ -146,23 +146,23 @@ class PartitionTest {
         };
     fixture.partition.apply(1, 1, Batches.plain(1, 1), foreign);
     fixture.partition.apply(2, 1, noOp(), foreign);
-    assertThat(fixture.partition.committedEnd()).isEqualTo(1);
+    assertThat(fixture.partition.highWatermark()).isEqualTo(1);
   }
 
   @Test
   void theLogStartMovesUpOnly() {
     fixture.raft.lead(1);
     fixture.store(10);
-    fixture.raft.commitForeign(logStart(4));
-    assertThat(fixture.partition.logStart()).isEqualTo(4);
-    fixture.raft.commitForeign(logStart(2));
-    assertThat(fixture.partition.logStart()).isEqualTo(4);
+    fixture.raft.commitForeign(logStartOffset(4));
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
+    fixture.raft.commitForeign(logStartOffset(2));
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
     assertThat(fixture.list(OffsetKind.OFFSET_EARLIEST, 0).getOffset()).isEqualTo(4);
-    assertThatThrownBy(() -> fixture.partition.apply(9, 1, logStart(11), null))
+    assertThatThrownBy(() -> fixture.partition.apply(9, 1, logStartOffset(11), null))
         .hasMessageContaining("beyond the end 10");
   }
 
-  private static ByteBuffer logStart(long offset) {
+  private static ByteBuffer logStartOffset(long offset) {
     return ControlBatch.encode(
         ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(offset).build());
   }
@@ -194,7 +194,7 @@ class PartitionTest {
     restored.applyBatchEnd(fixture.log.lastIndex());
     assertThat(replayed.checkpoint()).isEqualTo(fixture.partition.checkpoint());
     assertThat(restored.checkpoint()).isEqualTo(fixture.partition.checkpoint());
-    assertThat(restored.committedEnd()).isEqualTo(24);
+    assertThat(restored.highWatermark()).isEqualTo(24);
   }
 
   private int indexOfImage(ByteString image) {
@@ -226,7 +226,7 @@ class PartitionTest {
     restored.produce(Batches.request(fixture.id, next).build(), next, r -> {});
     assertThat(fixture.raft.inFlight()).as("no TIME entry is due").isEqualTo(1);
     fixture.raft.commitAll();
-    assertThat(restored.committedEnd()).isEqualTo(3);
+    assertThat(restored.highWatermark()).isEqualTo(3);
   }
 
   @Test
@@ -315,9 +315,9 @@ class PartitionTest {
     CompletableFuture<ProduceResult> inFlight = fixture.produce(Batches.plain(1, 1));
     fixture.partition.failed("disk is gone");
     assertThat(inFlight.join().getError().getCode()).isEqualTo(ErrorCode.OUTCOME_UNKNOWN.number());
-    ProduceResult refused = fixture.produce(Batches.plain(1, 1)).join();
-    assertThat(refused.getError().getCode()).isEqualTo(ErrorCode.STORAGE_ERROR.number());
-    assertThat(refused.getError().getText()).contains("disk is gone");
+    ProduceResult rejected = fixture.produce(Batches.plain(1, 1)).join();
+    assertThat(rejected.getError().getCode()).isEqualTo(ErrorCode.STORAGE_ERROR.number());
+    assertThat(rejected.getError().getText()).contains("disk is gone");
     assertThat(code(fixture.list(OffsetKind.OFFSET_EARLIEST, 0)))
         .isEqualTo(ErrorCode.STORAGE_ERROR);
   }
@@ -328,9 +328,9 @@ class PartitionTest {
     fixture.store(4);
     fixture.produce(new BatchId(5, (short) 0, 0, 1));
     PartitionStatus status = fixture.partition.status();
-    assertThat(status.leadingTerm()).isEqualTo(6);
-    assertThat(status.committedEnd()).isEqualTo(4);
-    assertThat(status.logEnd()).isEqualTo(4);
+    assertThat(status.leaderTerm()).isEqualTo(6);
+    assertThat(status.highWatermark()).isEqualTo(4);
+    assertThat(status.logEndOffset()).isEqualTo(4);
     assertThat(status.inFlightEntries()).isEqualTo(1);
     assertThat(status.inFlightBytes()).isPositive();
     assertThat(status.producers()).isZero();

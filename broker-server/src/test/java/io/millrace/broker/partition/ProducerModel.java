@@ -45,7 +45,7 @@ final class ProducerModel {
     boolean maybeStored;
 
     long offset = -1;
-    CompletableFuture<ProduceResult> answer;
+    CompletableFuture<ProduceResult> response;
 
     Sent(BatchId id) {
       this.id = id;
@@ -110,7 +110,7 @@ final class ProducerModel {
     if (stale.size() > 8) {
       stale.removeFirst();
     }
-    next.answer = lostOnTheWay ? new CompletableFuture<>() : attempt(next.bytes, next.resume);
+    next.response = lostOnTheWay ? new CompletableFuture<>() : attempt(next.bytes, next.resume);
   }
 
   private CompletableFuture<ProduceResult> attempt(ByteBuffer bytes, boolean resume) {
@@ -125,8 +125,8 @@ final class ProducerModel {
       return;
     }
     Sent sent = flying.get(which % flying.size());
-    if (sent.answer.isDone()) {
-      read(sent, sent.answer.join());
+    if (sent.response.isDone()) {
+      read(sent, sent.response.join());
     } else if (timesOut) {
       sent.maybeStored = true;
       sent.stage = Stage.RETRY;

@@ -69,13 +69,13 @@ final class ReaderModel {
     }
     long before = inFlight();
     take(fetch);
-    fetch.answer.release();
+    fetch.response.release();
     assertThat(fixture.timer.waiting()).isZero();
     return inFlight() > before;
   }
 
   private void take(Fetch fetch) {
-    Iterator<FetchSlice> slices = fetch.answer.slices().iterator();
+    Iterator<FetchSlice> slices = fetch.response.slices().iterator();
     for (int i = 0; i < partitions; i++) {
       FetchResult result = fetch.result(i);
       assertThat(result.hasError()).isFalse();

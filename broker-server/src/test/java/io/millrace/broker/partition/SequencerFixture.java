@@ -32,7 +32,7 @@ final class SequencerFixture {
   final List<String> faults = new ArrayList<>();
   final PartitionState<Proposal.OfRecords> state;
   volatile long heldBytes;
-  final ByteLimit limit = new ByteLimit(ID, 0, () -> heldBytes);
+  final PartitionSizeLimit limit = new PartitionSizeLimit(ID, 0, () -> heldBytes);
   final Sequencer sequencer;
 
   SequencerFixture() {

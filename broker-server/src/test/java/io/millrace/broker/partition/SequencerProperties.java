@@ -78,7 +78,7 @@ class SequencerProperties {
               fixture.raft.transferLeadership(2);
               transferring = true;
             } else {
-              fixture.sequencer.reopenAfterNoTransfer();
+              fixture.sequencer.cancelTransfer();
             }
           }
         }

@@ -125,7 +125,7 @@ class SequencerRaceTest {
               new TestClock().cluster, budget, new PartitionCounters(), faults::add),
           raft,
           state.producers(),
-          new ByteLimit(SequencerFixture.ID, 0, () -> 0));
+          new PartitionSizeLimit(SequencerFixture.ID, 0, () -> 0));
 
   /** Sends all its batches, again and in order whenever one is refused; returns their offsets. */
   private List<Long> produce(long producer) throws Exception {

@@ -88,7 +88,7 @@ class SequencerTest {
     assertThat(retry.join().getTerm()).isEqualTo(1);
     assertThat(retry.join().getDuplicate()).isTrue();
     assertThat(fixture.stored()).hasSize(1);
-    assertThat(fixture.counters.value(Counter.DUPLICATES_ANSWERED)).isEqualTo(1);
+    assertThat(fixture.counters.value(Counter.DUPLICATES_ACKNOWLEDGED)).isEqualTo(1);
   }
 
   @Test
@@ -171,7 +171,7 @@ class SequencerTest {
     assertThat(code(fixture.send(Batches.plain(1, 1024 * 1024 + 128))))
         .isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(fixture.raft.proposals()).isZero();
-    assertThat(fixture.counters.producesRefused(ErrorCode.CORRUPT_BATCH)).isEqualTo(2);
+    assertThat(fixture.counters.producesRejected(ErrorCode.CORRUPT_BATCH)).isEqualTo(2);
   }
 
   // ------------------------------------------------------------------------------ leadership
@@ -318,7 +318,7 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     assertThat(fixture.send(second)).isNotDone();
-    assertThat(fixture.counters.producesRefused(ErrorCode.THROTTLED)).isEqualTo(1);
+    assertThat(fixture.counters.producesRejected(ErrorCode.THROTTLED)).isEqualTo(1);
   }
 
   @Test
@@ -356,10 +356,10 @@ class SequencerTest {
     fixture.limit.set(5000 + 2L * size);
     assertThat(fixture.send(batch)).isNotDone();
     assertThat(fixture.send(Batches.plain(1, 100))).as("to the last byte").isNotDone();
-    CompletableFuture<ProduceResult> refused = fixture.send(Batches.plain(1, 100));
-    assertThat(code(refused)).isEqualTo(ErrorCode.PARTITION_FULL);
+    CompletableFuture<ProduceResult> rejected = fixture.send(Batches.plain(1, 100));
+    assertThat(code(rejected)).isEqualTo(ErrorCode.PARTITION_FULL);
     assertThat(ErrorCode.PARTITION_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(refused.join().getError().getText())
+    assertThat(rejected.join().getError().getText())
         .contains("holds " + (5000 + 2 * size) + " bytes")
         .contains("does not fit into the " + (5000 + 2 * size));
     fixture.raft.commitAll();
@@ -382,10 +382,10 @@ class SequencerTest {
   void noRecordsAreTakenWhileTheDisksOfAMajorityAreFullAndTheLogStartMovesAllTheSame() {
     fixture.raft.lead(1);
     fixture.raft.withoutRoom = List.of(2, 3);
-    CompletableFuture<ProduceResult> refused = fixture.send(Batches.plain(1, 100));
-    assertThat(code(refused)).isEqualTo(ErrorCode.DISK_FULL);
+    CompletableFuture<ProduceResult> rejected = fixture.send(Batches.plain(1, 100));
+    assertThat(code(rejected)).isEqualTo(ErrorCode.DISK_FULL);
     assertThat(ErrorCode.DISK_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(refused.join().getError().getText()).contains("brokers [2, 3] are nearly full");
+    assertThat(rejected.join().getError().getText()).contains("brokers [2, 3] are nearly full");
     CompletableFuture<ErrorInfo> moved = new CompletableFuture<>();
     fixture.sequencer.moveLogStart(1, moved::complete);
     fixture.raft.commitAll();
@@ -443,7 +443,7 @@ class SequencerTest {
     assertThat(entries).isLessThan(SequencerFixture.SETTINGS.maxPendingEntries());
     assertThat(fixture.sequencer.inFlightEntries()).isZero();
     assertThat(fixture.sequencer.closeForTransfer()).as("nothing waits for raft").isCompleted();
-    fixture.sequencer.reopenAfterNoTransfer();
+    fixture.sequencer.cancelTransfer();
     long used = fixture.budget.usedBytes();
 
     fixture.sequencer.logWritten(2); // TIME and the first batch
@@ -510,7 +510,7 @@ class SequencerTest {
     fixture.raft.lead(1);
     assertThat(fixture.sequencer.closeForTransfer()).isCompleted();
     assertThat(code(send(batch(PRODUCER, 0, 1)))).isEqualTo(ErrorCode.NOT_READY);
-    fixture.sequencer.reopenAfterNoTransfer();
+    fixture.sequencer.cancelTransfer();
     assertThat(send(batch(PRODUCER, 0, 1))).isNotDone();
   }
 

@@ -29,8 +29,8 @@ class ProducerTableTest {
     Decision<String> decision = table.decide(id, resume);
     if (decision instanceof Decision.Accept<String>) {
       table.accepted(id, handle(id));
-    } else if (decision instanceof Decision.Refuse<String>) {
-      table.refused(id);
+    } else if (decision instanceof Decision.Reject<String>) {
+      table.rejected(id);
     }
     return decision;
   }
@@ -61,8 +61,8 @@ class ProducerTableTest {
   }
 
   private static void assertRefused(Decision<String> decision, ErrorCode code) {
-    assertThat(decision).isInstanceOf(Decision.Refuse.class);
-    assertThat(((Decision.Refuse<String>) decision).code()).isEqualTo(code);
+    assertThat(decision).isInstanceOf(Decision.Reject.class);
+    assertThat(((Decision.Reject<String>) decision).code()).isEqualTo(code);
   }
 
   @Nested
@@ -166,7 +166,7 @@ class ProducerTableTest {
     void theFirstRefusedBatchPinsItsSequence() {
       BatchId first = batch(30);
       assertAccepted(table.decide(first, true));
-      table.refused(first); // throttled
+      table.rejected(first); // throttled
       assertRefused(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertRefused(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(first, true));
@@ -176,7 +176,7 @@ class ProducerTableTest {
     @Test
     void aPinHoldsAgainstSequenceZeroBehindTheWrap() {
       BatchId first = batch(Integer.MAX_VALUE - BATCH + 1);
-      table.refused(first);
+      table.rejected(first);
       assertRefused(send(batch(0)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(first, true));
       assertAccepted(send(batch(0)));
@@ -200,12 +200,12 @@ class ProducerTableTest {
 
     @Test
     void pinsOfIdleLanesAreBounded() {
-      for (long producer = 0; producer < 2L * ProducerLanes.MAX_IDLE_LANES; producer++) {
+      for (long producer = 0; producer < 2L * PendingProducers.MAX_IDLE_PRODUCERS; producer++) {
         BatchId id = new BatchId(producer, (short) 0, 5, 5);
         assertRefused(table.decide(id, false), ErrorCode.UNKNOWN_PRODUCER);
-        table.refused(id);
+        table.rejected(id);
       }
-      assertThat(table.laneCount()).isEqualTo(ProducerLanes.MAX_IDLE_LANES);
+      assertThat(table.pendingCount()).isEqualTo(PendingProducers.MAX_IDLE_PRODUCERS);
     }
   }
 
@@ -303,7 +303,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
       assertThat(table.clearPending()).containsExactly(handle(batch(10)), handle(batch(20)));
-      assertThat(table.laneCount()).isZero();
+      assertThat(table.pendingCount()).isZero();
       assertAccepted(send(batch(10)));
     }
 

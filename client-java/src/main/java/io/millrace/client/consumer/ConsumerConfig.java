@@ -3,7 +3,6 @@ package io.millrace.client.consumer;
 import io.millrace.client.Checks;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.Prefetch;
 import io.millrace.client.error.InvalidArgumentException;
 import java.util.List;
 

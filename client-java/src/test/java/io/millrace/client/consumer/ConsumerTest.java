@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ConsumerFixture;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Prefetch;
 import io.millrace.client.Producer;
 import io.millrace.client.ProducerConfig;
 import io.millrace.client.TopicPartition;

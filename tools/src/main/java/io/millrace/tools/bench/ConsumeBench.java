@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.Reader;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.Words;

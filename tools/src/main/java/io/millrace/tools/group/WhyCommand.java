@@ -2,11 +2,11 @@ package io.millrace.tools.group;
 
 import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Reader;
-import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;

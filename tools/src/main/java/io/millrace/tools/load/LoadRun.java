@@ -1,9 +1,9 @@
 package io.millrace.tools.load;
 
 import io.millrace.client.Producer;
-import io.millrace.client.Reader;
 import io.millrace.client.Receipt;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;

@@ -2,10 +2,10 @@ package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
-import io.millrace.client.Reader;
-import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.tools.BrokerWatch;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;

@@ -1,11 +1,11 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.OffsetSpec;
-import io.millrace.client.Prefetch;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.tools.Quantities;
 import io.millrace.tools.UsageFailure;
 import java.time.Duration;

@@ -7,12 +7,12 @@ import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.Reader;
-import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.AssignedPartition;
@@ -150,7 +150,8 @@ public final class WhereCommand implements Callable<Integer> {
   }
 
   /** Null when retention takes it at this moment. */
-  private static ConsumerRecord<byte[], byte[]> read(MillraceClient client, RecordLocation location) {
+  private static ConsumerRecord<byte[], byte[]> read(
+      MillraceClient client, RecordLocation location) {
     TopicPartition tp = location.topicPartition();
     ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(OnLost.SKIP);
     try (Reader reader = client.reader(one)) {

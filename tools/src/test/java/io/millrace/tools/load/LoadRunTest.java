@@ -2,7 +2,7 @@ package io.millrace.tools.load;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.Reader;
+import io.millrace.client.consumer.Reader;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.lang.reflect.Proxy;

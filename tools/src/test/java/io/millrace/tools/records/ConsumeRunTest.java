@@ -3,9 +3,9 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.Reader;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.SignalFailure;

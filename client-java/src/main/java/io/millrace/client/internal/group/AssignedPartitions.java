@@ -58,7 +58,7 @@ final class AssignedPartitions {
                 .forEach(
                     owned -> {
                       owned.paused = true;
-                      owned.part.hold();
+                      owned.part.pause();
                     }));
   }
 

@@ -29,7 +29,7 @@ final class ConsumerHealth {
       handlers(poolOrNull, now, lines);
     }
     policy.paused().list().forEach(key -> lines.add(paused(key)));
-    long inHand = core.feed.inHand();
+    long inHand = core.feed.unacknowledged();
     if (inHand >= core.config.prefetch().records()) {
       lines.add(
           "all of the prefetch of " + core.config.prefetch().records() + " records is in hand");

@@ -295,8 +295,8 @@ public final class ConsumerImpl implements Consumer {
           c.dropped.sum(),
           c.lostBeforeClaim.sum() + core.feed.recordsLost(),
           c.staleResults.sum(),
-          core.feed.inHand(),
-          core.feed.mostInHand(),
+          core.feed.unacknowledged(),
+          core.feed.maxUnacknowledged(),
           c.commits.sum(),
           policy().circuit().openCount());
     } finally {

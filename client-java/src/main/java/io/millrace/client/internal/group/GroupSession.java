@@ -1,17 +1,17 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Changes;
 import io.millrace.client.internal.group.Membership.PartitionId;
 import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.reader.RecordFeed;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -56,7 +56,7 @@ final class GroupSession {
   final Condition changed = lock.newCondition();
 
   final Counters counters = new Counters();
-  final RecordFeed feed;
+  final Fetcher feed;
   final SubscribedTopics subscription;
 
   // Guarded by the lock.
@@ -87,7 +87,7 @@ final class GroupSession {
             .withPrefetchBytes(config.prefetch().bytes())
             .withOnLost(config.onLost());
     this.feed =
-        new RecordFeed(context, fetch, config.prefetch().perPartition(), config.group(), member);
+        new Fetcher(context, fetch, config.prefetch().perPartition(), config.group(), member);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
     this.talk = new MemberTalk(this);
@@ -311,7 +311,7 @@ final class GroupSession {
     if (!task.over) {
       task.over = true;
       task.owned.withApplication--;
-      task.part.processed(task.parked ? 0 : 1, 0);
+      task.part.release(task.parked ? 0 : 1, 0);
     }
   }
 
@@ -365,10 +365,10 @@ final class GroupSession {
           feed.wakeup();
         }
       }
-      task.part.processed(task.parked ? 0 : 1, owned.progress.committed());
+      task.part.release(task.parked ? 0 : 1, owned.progress.committed());
       commits.soon(owned.state == State.RELEASING);
     } else {
-      task.part.processed(task.parked ? 0 : 1, 0);
+      task.part.release(task.parked ? 0 : 1, 0);
       if (owned.redelivers()) {
         counters.staleResults.increment();
       }
@@ -388,7 +388,7 @@ final class GroupSession {
             owned.claimEpoch,
             owned);
     if (owned.paused) {
-      owned.part.hold();
+      owned.part.pause();
     }
   }
 

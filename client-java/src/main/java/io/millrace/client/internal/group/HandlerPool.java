@@ -232,7 +232,7 @@ final class HandlerPool implements Work {
 
   private void idle(int change) {
     idle += change;
-    core.feed.relax(idle == 0);
+    core.feed.setWorkersBusy(idle == 0);
     if (idle > 0) {
       workerIdle.signal();
     }

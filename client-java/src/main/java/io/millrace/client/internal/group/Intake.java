@@ -4,9 +4,9 @@ import io.millrace.client.OnLost;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.error.RecordsLostException;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Owned.Awaiting;
 import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.reader.RecordFeed;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
@@ -29,15 +29,15 @@ final class Intake {
 
   /** Fetches what may be handed over now. */
   void take(int most) {
-    List<RecordFeed.Fed> fed = core.feed.take(most);
+    List<Fetcher.Delivery> fed = core.feed.take(most);
     core.locked(
         () -> {
           List<Task> tasks = new ArrayList<>(fed.size());
           boolean waitForCommit = false;
-          for (RecordFeed.Fed each : fed) {
-            Owned owned = (Owned) each.part().gate();
+          for (Fetcher.Delivery each : fed) {
+            Owned owned = (Owned) each.handle().filter();
             if (owned.state != State.ACTIVE) {
-              each.part().processed(1, 0);
+              each.handle().release(1, 0);
               continue;
             }
             Task task = task(owned, each);
@@ -61,10 +61,10 @@ final class Intake {
         });
   }
 
-  private Task task(Owned owned, RecordFeed.Fed fed) {
+  private Task task(Owned owned, Fetcher.Delivery fed) {
     ConsumerRecord<byte[], byte[]> record = fed.record();
     OrderingKey lane = OrderingKey.of(core.config.ordering(), owned.baseTopic, record);
-    return new Task(owned, fed.part(), record, lane);
+    return new Task(owned, fed.handle(), record, lane);
   }
 
   /**
@@ -81,7 +81,7 @@ final class Intake {
         owned.full = false;
       }
       if (!owned.full && !owned.paused) {
-        owned.part.endHold();
+        owned.part.resume();
       }
       owned.progress.skipTo(owned.part.position());
       if (owned.passedOver) {

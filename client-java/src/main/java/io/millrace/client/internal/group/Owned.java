@@ -3,8 +3,8 @@ package io.millrace.client.internal.group;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Membership.PartitionId;
-import io.millrace.client.reader.RecordFeed;
 import io.millrace.protocol.batch.RecordView;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -25,9 +25,9 @@ import java.util.concurrent.locks.ReentrantLock;
  * </pre>
  *
  * <p>Owns: the progress and what of it is stored. Threads: guarded by the consumer's lock, {@link
- * #look} included.
+ * #check} included.
  */
-final class Owned implements RecordFeed.Gate {
+final class Owned implements Fetcher.Filter {
 
   enum State {
     CLAIMING,
@@ -56,7 +56,7 @@ final class Owned implements RecordFeed.Gate {
   State state = State.CLAIMING;
   PartitionProgress progress;
   CommitLedger ledger;
-  RecordFeed.Part part;
+  Fetcher.Handle part;
   ClaimCall claim;
 
   /** Newer than the group: without a committed offset the group starts at its beginning. */
@@ -150,7 +150,7 @@ final class Owned implements RecordFeed.Gate {
   }
 
   @Override
-  public long look(RecordView record) {
+  public long check(RecordView record) {
     lock.lock();
     try {
       if (state != State.ACTIVE || paused) {
@@ -174,7 +174,7 @@ final class Owned implements RecordFeed.Gate {
         return Ticks.now() + TimeUnit.MILLISECONDS.toNanos(waitMillis);
       }
       progress.take(record.offset());
-      return HAND_OVER;
+      return DELIVER;
     } finally {
       lock.unlock();
     }

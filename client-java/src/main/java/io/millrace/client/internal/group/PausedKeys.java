@@ -94,7 +94,7 @@ final class PausedKeys {
   void park(Task task) {
     if (!task.parked && !task.over) {
       task.parked = true;
-      task.part.processed(1, 0);
+      task.part.release(1, 0);
     }
   }
 

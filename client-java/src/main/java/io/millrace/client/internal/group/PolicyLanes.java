@@ -76,7 +76,7 @@ final class PolicyLanes {
 
   /** A parked record needs its credit back. */
   private static boolean hasCredit(Task task) {
-    if (task.parked && task.part.takeBack()) {
+    if (task.parked && task.part.tryAcquire()) {
       task.parked = false;
     }
     return !task.parked;

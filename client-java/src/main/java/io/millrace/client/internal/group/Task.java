@@ -1,8 +1,8 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.KeyQueues.KeyQueue;
-import io.millrace.client.reader.RecordFeed;
 
 /**
  * A record on its way through the application.
@@ -12,7 +12,7 @@ import io.millrace.client.reader.RecordFeed;
 final class Task {
 
   final Owned owned;
-  final RecordFeed.Part part;
+  final Fetcher.Handle part;
   final ConsumerRecord<byte[], byte[]> record;
   OrderingKey lane;
 
@@ -47,7 +47,7 @@ final class Task {
   /** The lane that it is the first of while poll's caller has it; null = it was in none. */
   KeyQueue<Task> outOfLane;
 
-  Task(Owned owned, RecordFeed.Part part, ConsumerRecord<byte[], byte[]> record, OrderingKey lane) {
+  Task(Owned owned, Fetcher.Handle part, ConsumerRecord<byte[], byte[]> record, OrderingKey lane) {
     this.owned = owned;
     this.part = part;
     this.record = record;

@@ -2,10 +2,10 @@ package io.millrace.tools.bench.failover;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OffsetSpec;
-import io.millrace.client.Reader;
-import io.millrace.client.ReaderConfig;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;

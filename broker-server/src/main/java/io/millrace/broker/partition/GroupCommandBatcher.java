@@ -1,0 +1,175 @@
+package io.millrace.broker.partition;
+
+import io.millrace.broker.partition.PartitionCounters.Counter;
+import io.millrace.broker.state.GroupOutcome;
+import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.state.message.GroupCommandsEntry;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.message.ErrorInfo;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+
+/**
+ * Brings what groups want into the log: what arrives while an entry is on its way, or shortly after
+ * one, shares the next. So there is at most one such entry per partition in a few milliseconds,
+ * however many groups and members commit.
+ *
+ * <p>Owns: the commands that wait. At most one entry is in flight, so commands take effect in the
+ * order in which they came.
+ *
+ * <p>Threads: any. The lock is held for a few field accesses, never while proposing or answering.
+ *
+ * <p>Errors: what was not proposed is refused for certain; an entry in flight ends as the sequencer
+ * says. Every command can be sent again.
+ */
+final class GroupCommandBatcher {
+
+  /** Two entries are at least so far apart. */
+  static final long INTERVAL_MILLIS = 5;
+
+  /** Commands that may wait; more are THROTTLED. */
+  static final int MAX_WAITING = 10_000;
+
+  /** Commands in one entry, and their bytes once the first is in. */
+  static final int MAX_COMMANDS = 500;
+
+  static final int MAX_BYTES = 256 * 1024;
+
+  private record Waiting(GroupCommand command, Consumer<GroupReply> done) {}
+
+  private final PartitionId id;
+  private final Sequencer sequencer;
+  private final PartitionEnvironment environment;
+
+  private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
+
+  /** An entry is in flight, or a task will send one. */
+  private boolean busy;
+
+  private long lastSentMillis = Long.MIN_VALUE / 2;
+
+  GroupCommandBatcher(PartitionId id, Sequencer sequencer, PartitionEnvironment environment) {
+    this.id = id;
+    this.sequencer = sequencer;
+    this.environment = environment;
+  }
+
+  /**
+   * @param done gets the reply exactly once, on any thread, perhaps before this returns
+   */
+  void submit(GroupCommand command, Consumer<GroupReply> done) {
+    long delay;
+    synchronized (waiting) {
+      if (waiting.size() >= MAX_WAITING) {
+        delay = -1;
+      } else {
+        waiting.add(new Waiting(command, done));
+        if (busy) {
+          return;
+        }
+        busy = true;
+        delay = delayMillis();
+      }
+    }
+    if (delay < 0) {
+      Callbacks.run(
+          done,
+          GroupReply.failed(
+              ErrorCode.THROTTLED.toInfo(
+                  id
+                      + ": "
+                      + MAX_WAITING
+                      + " commits and claims wait for a majority; send again later")));
+    } else if (delay == 0) {
+      send();
+    } else {
+      environment.delays().after(delay, this::send);
+    }
+  }
+
+  /** Under the lock. A clock that was set back does not stop anybody. */
+  private long delayMillis() {
+    long since = environment.clock().millis() - lastSentMillis;
+    return since < 0 || since >= INTERVAL_MILLIS ? 0 : INTERVAL_MILLIS - since;
+  }
+
+  private void send() {
+    List<Waiting> batch = new ArrayList<>();
+    synchronized (waiting) {
+      lastSentMillis = environment.clock().millis();
+      int bytes = 0;
+      while (!waiting.isEmpty() && batch.size() < MAX_COMMANDS) {
+        bytes += waiting.peek().command.getSerializedSize();
+        if (!batch.isEmpty() && bytes > MAX_BYTES) {
+          break;
+        }
+        batch.add(waiting.remove());
+      }
+      if (batch.isEmpty()) {
+        busy = false;
+        return;
+      }
+    }
+    environment.counters().increment(Counter.GROUP_ENTRIES_PROPOSED);
+    List<GroupOutcome> outcomes = new ArrayList<>(batch.size());
+    GroupCommandsEntry.Builder entry = GroupCommandsEntry.newBuilder();
+    batch.forEach(each -> entry.addCommands(each.command));
+    sequencer.appendGroupCommands(
+        ControlBatch.encode(type(batch), entry.build()),
+        outcomes::addAll,
+        error -> ended(batch, outcomes, error));
+  }
+
+  private static ControlType type(List<Waiting> batch) {
+    ControlType type = ControlType.COMMIT;
+    for (Waiting each : batch) {
+      if (each.command.hasErase()) {
+        return ControlType.GROUP_DELETE;
+      }
+      if (each.command.hasClaim()) {
+        type = ControlType.CLAIM;
+      }
+    }
+    return type;
+  }
+
+  private void ended(List<Waiting> batch, List<GroupOutcome> outcomes, ErrorInfo error) {
+    boolean applied = error.getCode() == ErrorCode.NONE.number();
+    for (int i = 0; i < batch.size(); i++) {
+      Callbacks.run(
+          batch.get(i).done, applied ? GroupReply.of(outcomes.get(i)) : GroupReply.failed(error));
+    }
+    long delay;
+    synchronized (waiting) {
+      if (waiting.isEmpty()) {
+        busy = false;
+        return;
+      }
+      delay = delayMillis();
+    }
+    // Never at once: this can be the FSM thread, which must not wait for the order of proposals.
+    environment.delays().after(Math.max(1, delay), this::send);
+  }
+
+  /** The partition stops: refuses what waits. */
+  void stop() {
+    List<Waiting> left;
+    synchronized (waiting) {
+      left = new ArrayList<>(waiting);
+      waiting.clear();
+    }
+    ErrorInfo stopped = ErrorCode.NOT_READY.toInfo(id + ": the replica stops; ask again");
+    left.forEach(each -> Callbacks.run(each.done, GroupReply.failed(stopped)));
+  }
+
+  /** Commands that wait for the next entry. */
+  int waiting() {
+    synchronized (waiting) {
+      return waiting.size();
+    }
+  }
+}

@@ -1,0 +1,206 @@
+package io.millrace.broker.state;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * The leader's part of the producer table: batches that are proposed and not yet applied, and lanes
+ * that a refused batch closed. Lost with the leadership, and rebuilt by the clients' retries.
+ *
+ * <p>Owns: one lane per producer with anything to remember. Lanes with batches in flight are as
+ * many as admission control lets in; of the others the oldest are forgotten, which is safe: what is
+ * then left of the rules still refuses a batch that is neither next, first nor a resumption.
+ *
+ * @param <H> handle of a batch in flight
+ */
+final class PendingProducers<H> {
+
+  static final int MAX_IDLE_PRODUCERS = 10_000;
+
+  private static final class Pending<H> {
+    final BatchId id;
+    final H handle;
+
+    Pending(BatchId id, H handle) {
+      this.id = id;
+      this.handle = handle;
+    }
+  }
+
+  static final class PendingState<H> {
+    private final ArrayDeque<Pending<H>> pending = new ArrayDeque<>(8);
+    private short epoch;
+    private int blockedAt = Sequences.NONE;
+    private boolean draining;
+
+    short epoch() {
+      return epoch;
+    }
+
+    /** Sequence that must be retried before a later one is taken; NONE = lane open. */
+    int blockedAt() {
+      return blockedAt;
+    }
+
+    /**
+     * True while a batch in flight decides what comes next: one of them failed, or raft may have
+     * rejected some of them, so the log may already hold a later one.
+     */
+    boolean draining() {
+      return draining;
+    }
+
+    H find(BatchId id) {
+      for (Pending<H> batch : pending) {
+        if (batch.id.equals(id)) {
+          return batch.handle;
+        }
+      }
+      return null;
+    }
+
+    /** Last sequence in flight of that epoch; NONE = nothing in flight. */
+    int lastSequence(short ofEpoch) {
+      Pending<H> last = pending.peekLast();
+      return last == null || last.id.epoch() != ofEpoch ? Sequences.NONE : last.id.lastSequence();
+    }
+
+    private void blockAt(BatchId id) {
+      if (id.epoch() > epoch) {
+        epoch = id.epoch();
+        blockedAt = id.firstSequence();
+      } else if (id.epoch() == epoch
+          && (blockedAt == Sequences.NONE
+              || Sequences.distance(blockedAt, id.firstSequence()) < 0)) {
+        blockedAt = id.firstSequence();
+      }
+    }
+  }
+
+  private final Map<Long, PendingState<H>> busy = new HashMap<>();
+  private final Map<Long, PendingState<H>> idle =
+      new LinkedHashMap<>() {
+        private static final long serialVersionUID = 1L;
+
+        @Override
+        protected boolean removeEldestEntry(Map.Entry<Long, PendingState<H>> eldest) {
+          return size() > MAX_IDLE_PRODUCERS;
+        }
+      };
+
+  PendingState<H> get(long producerId) {
+    PendingState<H> state = busy.get(producerId);
+    return state != null ? state : idle.get(producerId);
+  }
+
+  void accepted(BatchId id, H handle) {
+    PendingState<H> state = busy.get(id.producerId());
+    if (state == null) {
+      state = idle.remove(id.producerId());
+      if (state == null) {
+        state = new PendingState<>();
+      }
+      busy.put(id.producerId(), state);
+    }
+    state.epoch = id.epoch();
+    state.blockedAt = Sequences.NONE;
+    state.pending.addLast(new Pending<>(id, handle));
+  }
+
+  void rejected(BatchId id) {
+    PendingState<H> state = get(id.producerId());
+    if (state == null) {
+      state = new PendingState<>();
+      state.epoch = id.epoch();
+      idle.put(id.producerId(), state);
+    }
+    state.blockAt(id);
+  }
+
+  /** Ends the wait for a sequence that was retried and can never be taken. */
+  void unblock(BatchId id) {
+    PendingState<H> state = get(id.producerId());
+    if (state == null || state.epoch != id.epoch() || state.blockedAt != id.firstSequence()) {
+      return;
+    }
+    if (!state.draining) {
+      state.blockedAt = Sequences.NONE;
+      idle.remove(id.producerId());
+    }
+  }
+
+  /** Returns the handle of the batch that was in flight with this identity, or null. */
+  H applied(BatchId id) {
+    PendingState<H> state = busy.get(id.producerId());
+    if (state == null) {
+      return null;
+    }
+    for (Iterator<Pending<H>> oldestFirst = state.pending.iterator(); oldestFirst.hasNext(); ) {
+      Pending<H> batch = oldestFirst.next();
+      if (batch.id.equals(id)) {
+        oldestFirst.remove();
+        settle(id.producerId(), state);
+        return batch.handle;
+      }
+    }
+    return null;
+  }
+
+  void failed(BatchId id, H handle, boolean certainlyNotAppended) {
+    PendingState<H> state = busy.get(id.producerId());
+    if (state == null) {
+      return;
+    }
+    for (Iterator<Pending<H>> batches = state.pending.iterator(); batches.hasNext(); ) {
+      if (batches.next().handle == handle) {
+        if (certainlyNotAppended) {
+          batches.remove();
+          state.blockAt(id);
+        }
+        state.draining = true;
+        settle(id.producerId(), state);
+        return;
+      }
+    }
+  }
+
+  /** The same term goes on after an interruption in which raft may have rejected batches. */
+  void resumed() {
+    busy.values().forEach(state -> state.draining = true);
+  }
+
+  /** Forgets everything; returns the handles that were in flight. */
+  List<H> clear() {
+    List<H> handles = new ArrayList<>();
+    for (PendingState<H> state : busy.values()) {
+      state.pending.forEach(batch -> handles.add(batch.handle));
+    }
+    busy.clear();
+    idle.clear();
+    return handles;
+  }
+
+  int busyCount() {
+    return busy.size();
+  }
+
+  int idleCount() {
+    return idle.size();
+  }
+
+  private void settle(long producerId, PendingState<H> state) {
+    if (!state.pending.isEmpty()) {
+      return;
+    }
+    state.draining = false;
+    busy.remove(producerId);
+    if (state.blockedAt != Sequences.NONE) {
+      idle.put(producerId, state);
+    }
+  }
+}

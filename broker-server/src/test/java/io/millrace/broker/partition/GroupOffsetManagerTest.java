@@ -1,0 +1,472 @@
+package io.millrace.broker.partition;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.message.ClaimPartition;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.DeleteRecordsPartition;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.GroupEraseResult;
+import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.ProduceResult;
+import io.millrace.protocol.message.StartPolicy;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Claims, commits and fetches of groups at one partition over a Raft group that the test moves. */
+class GroupOffsetManagerTest {
+
+  private final FetchFixture fetches = new FetchFixture(1);
+  private final PartitionFixture fixture = fetches.get(0);
+
+  @AfterEach
+  void close() {
+    fetches.close();
+  }
+
+  private GroupOffsetManager groups() {
+    return fixture.partition.groups();
+  }
+
+  private CompletableFuture<ClaimResult> claiming(long epoch, String member, StartPolicy start) {
+    CompletableFuture<ClaimResult> result = new CompletableFuture<>();
+    groups()
+        .claim(
+            "billing",
+            member,
+            ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
+            result::complete);
+    return result;
+  }
+
+  private ClaimResult claim(long epoch, String member) {
+    CompletableFuture<ClaimResult> result = claiming(epoch, member, StartPolicy.START_EARLIEST);
+    fixture.raft.commitAll();
+    return result.join();
+  }
+
+  private CompletableFuture<CommitResult> committing(CommitPartition.Builder commit) {
+    CompletableFuture<CommitResult> result = new CompletableFuture<>();
+    groups().commit("billing", "m", commit.build(), result::complete);
+    return result;
+  }
+
+  private CommitResult commit(CommitPartition.Builder commit) {
+    CompletableFuture<CommitResult> result = committing(commit);
+    fixture.raft.commitAll();
+    return result.join();
+  }
+
+  private static CommitPartition.Builder at(long epoch, long offset) {
+    return CommitPartition.newBuilder().setClaimEpoch(epoch).setOffset(offset);
+  }
+
+  private static OffsetRange range(long first, long end) {
+    return OffsetRange.newBuilder().setFirst(first).setEnd(end).build();
+  }
+
+  private static ErrorCode code(ErrorInfo error) {
+    return ErrorCode.of(error.getCode());
+  }
+
+  private OffsetFetchResult read() {
+    return groups().read("billing", 0);
+  }
+
+  // -------------------------------------------------------------------------- claims and commits
+
+  @Test
+  void aClaimIsAnsweredWhenItIsAppliedWithTheCommittedState() {
+    fixture.store(20);
+    CompletableFuture<ClaimResult> waiting = claiming(5, "m", StartPolicy.START_LATEST);
+    assertThat(waiting).isNotDone();
+    fixture.raft.commitAll();
+    ClaimResult first = waiting.join();
+    assertThat(first.getOffset()).isEqualTo(20);
+    assertThat(first.getStarted()).isTrue();
+    assertThat(first.getHolder()).isEqualTo("m");
+    fixture.store(20);
+    assertThat(commit(at(5, 30).addProcessed(range(33, 36)).setMetadata("x")).getOffset())
+        .isEqualTo(30);
+    ClaimResult second = claim(9, "n");
+    assertThat(second.getOffset()).isEqualTo(30);
+    assertThat(second.getProcessedList()).containsExactly(range(33, 36));
+    assertThat(second.getMetadata()).isEqualTo("x");
+    assertThat(second.getStarted()).isFalse();
+    assertThat(second.getFenceEpoch()).isEqualTo(9);
+    assertThat(second.getCommittedEnd()).isEqualTo(40);
+  }
+
+  @Test
+  void theStaleOwnerIsRefusedBetweenHandOverAndFirstCommit() {
+    fixture.store(20);
+    claim(5, "m");
+    commit(at(5, 6));
+    CompletableFuture<CommitResult> late = committing(at(5, 10));
+    // The claim is in the log behind it: the commit still counts, and the claim tells it.
+    CompletableFuture<ClaimResult> claimed = claiming(9, "n", StartPolicy.START_EARLIEST);
+    fixture.raft.commitAll();
+    fixture.raft.commitAll();
+    assertThat(late.join().hasError()).isFalse();
+    assertThat(claimed.join().getOffset()).isEqualTo(10);
+    CommitResult rejected = commit(at(5, 12));
+    assertThat(code(rejected.getError())).isEqualTo(ErrorCode.CLAIM_FENCED);
+    assertThat(rejected.getFenceEpoch()).isEqualTo(9);
+    assertThat(read().getOffset()).isEqualTo(10);
+  }
+
+  @Test
+  void claimsAndCommitsOfOneMomentShareAnEntryAndTakeNoOffset() {
+    fixture.store(20);
+    claim(5, "m");
+    int before = fixture.raft.committed().size();
+    List<CompletableFuture<CommitResult>> all = new ArrayList<>();
+    fixture.clock.millis += 100;
+    for (int i = 1; i <= 10; i++) {
+      all.add(committing(at(5, i)));
+    }
+    fixture.raft.commitAll();
+    fixture.raft.commitAll();
+    all.forEach(each -> assertThat(each.join().hasError()).isFalse());
+    // The first goes at once, the nine others together.
+    assertThat(fixture.raft.committed()).hasSize(before + 2);
+    assertThat(fixture.partition.highWatermark()).isEqualTo(20);
+    assertThat(fixture.log.logEnd()).isEqualTo(20);
+    fixture
+        .raft
+        .committed()
+        .subList(before, before + 2)
+        .forEach(entry -> assertThat(BatchHeader.isControl(entry.batch(), 0)).isTrue());
+  }
+
+  /** Retention by size counts records only, and could never make room for them again. */
+  @Test
+  void whatGroupsWriteNeverFillsAPartition() {
+    fixture.partition.setMaxBytes(1_500_000);
+    fixture.store(3000);
+    claim(5, "m");
+    CommitPartition.Builder open = at(5, 0);
+    for (int i = 1; i < 1000; i++) {
+      open.addProcessed(range(2L * i, 2L * i + 1));
+    }
+    while (fixture.log.sizeBytes() < 4_000_000) {
+      fixture.clock.millis += 100;
+      assertThat(commit(open.clone()).hasError()).isFalse();
+    }
+    CompletableFuture<ProduceResult> stored = fixture.produce(Batches.plain(1, 20));
+    fixture.raft.commitAll();
+    assertThat(stored.join().hasError()).isFalse();
+  }
+
+  @Test
+  void aMemberWithAnEndlessNameIsRefused() {
+    ClaimResult rejected = claiming(5, "m".repeat(250), StartPolicy.START_EARLIEST).join();
+    assertThat(code(rejected.getError())).isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(claim(5, "m".repeat(249)).hasError()).isFalse();
+  }
+
+  @Test
+  void anEntryIsNamedAfterTheStrongestCommandInIt() throws Exception {
+    claim(5, "m");
+    assertThat(lastType()).isEqualTo(ControlType.CLAIM);
+    commit(at(5, 0));
+    assertThat(lastType()).isEqualTo(ControlType.COMMIT);
+    CompletableFuture<GroupEraseResult> erased = new CompletableFuture<>();
+    groups().erase("billing", 8, erased::complete);
+    fixture.raft.commitAll();
+    assertThat(erased.join().hasError()).isFalse();
+    assertThat(lastType()).isEqualTo(ControlType.GROUP_DELETE);
+  }
+
+  private ControlType lastType() throws Exception {
+    List<FakeRaft.Entry> entries = fixture.raft.committed();
+    return ControlBatch.decode(entries.get(entries.size() - 1).batch().duplicate()).type();
+  }
+
+  @Test
+  void entriesAreSomeMillisecondsApartWhoeverCommits() {
+    Deque<Runnable> delayed = new ArrayDeque<>();
+    List<Long> delays = new ArrayList<>();
+    FakeRaft raft = new FakeRaft();
+    TestClock clock = new TestClock();
+    Partition partition =
+        new Partition(
+            new PartitionId(PartitionFixture.TOPIC, 7, "orders"),
+            PartitionSettings.defaults(),
+            new PartitionEnvironment(
+                clock.cluster,
+                new AppendBudget(1 << 20),
+                new PartitionCounters(),
+                what -> {
+                  throw new AssertionError(what);
+                },
+                (millis, task) -> {
+                  delays.add(millis);
+                  delayed.add(task);
+                },
+                new GroupBudget(1 << 20)),
+            raft,
+            fixture.log);
+    raft.attach(partition);
+    raft.lead(1);
+    List<CommitResult> results = new ArrayList<>();
+    CommitPartition tool = CommitPartition.newBuilder().build();
+    partition.groups().commit("a", "", tool, results::add);
+    clock.millis += 2;
+    partition.groups().commit("b", "", tool, results::add);
+    assertThat(raft.inFlight()).isEqualTo(1);
+    raft.commitAll();
+    assertThat(raft.inFlight()).isZero();
+    assertThat(delays).containsExactly(GroupCommandBatcher.INTERVAL_MILLIS - 2);
+    partition.groups().commit("c", "", tool, results::add);
+    delayed.remove().run();
+    raft.commitAll();
+    assertThat(results).hasSize(3).noneMatch(CommitResult::hasError);
+    assertThat(raft.committed()).hasSize(2);
+    assertThat(delayed).isEmpty();
+  }
+
+  // ------------------------------------------------------------------------ leaders come and go
+
+  @Test
+  void whatWasInFlightWhenLeadershipWentIsUnknownAndTheRestCertainlyNotDone() {
+    fixture.store(20);
+    claim(5, "m");
+    fixture.clock.millis += 100;
+    CompletableFuture<CommitResult> inFlight = committing(at(5, 3));
+    CompletableFuture<CommitResult> queued = committing(at(5, 4));
+    fixture.raft.stepDown(2, 1);
+    assertThat(code(inFlight.join().getError())).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
+    assertThat(code(queued.join().getError())).isEqualTo(ErrorCode.NOT_LEADER);
+    fixture.raft.lead(9);
+    // It was stored after all; sent again it does no harm.
+    assertThat(read().getOffset()).isEqualTo(3);
+    assertThat(commit(at(5, 3)).getOffset()).isEqualTo(3);
+    assertThat(commit(at(5, 4)).getOffset()).isEqualTo(4);
+  }
+
+  @Test
+  void aReplicaKnowsEverythingFromTheCheckpointImage() {
+    fixture.store(20);
+    claim(5, "m");
+    commit(at(5, 3).addProcessed(range(7, 9)));
+    Partition restored = fixture.newPartition();
+    restored.restore(fixture.partition.checkpoint(), 9, 1);
+    assertThat(restored.checkpoint()).isEqualTo(fixture.partition.checkpoint());
+    assertThat(restored.groups().names()).containsExactly("billing");
+  }
+
+  @Test
+  void offsetsAreReadFreshOrNotAtAll() {
+    fixture.store(20);
+    claim(5, "m");
+    fixture.raft.quorumContact = false;
+    assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
+    fixture.raft.quorumContact = true;
+    assertThat(read().getCommitted()).isTrue();
+    assertThat(groups().read("nobody", 0).getCommitted()).isFalse();
+    assertThat(groups().read("nobody", 0).hasError()).isFalse();
+    fixture.raft.stepDown(2, 0);
+    assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_LEADER);
+    fixture.raft.elect(5);
+    assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
+  }
+
+  // --------------------------------------------------------------------------- lag and retention
+
+  @Test
+  void lagCountsWhatIsThereAndNotProcessedInRecordsAndTime() {
+    long start = fixture.clock.millis;
+    fixture.store(10);
+    claim(5, "m");
+    fixture.clock.millis = start + 5_000;
+    fixture.store(10);
+    fixture.clock.millis = start + 60_000;
+    assertThat(read().getLagRecords()).isEqualTo(20);
+    assertThat(read().getLagMillis()).isEqualTo(60_000);
+    commit(at(5, 10).addProcessed(range(15, 17)));
+    assertThat(read().getLagRecords()).isEqualTo(8);
+    assertThat(read().getLagMillis()).isEqualTo(55_000);
+    assertThat(groups().read("billing", 100_000).getRetentionLeftMillis()).isEqualTo(45_000);
+    assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(45_000);
+    assertThat(groups().retentionLeftMillis("billing", 50_000)).isZero();
+    assertThat(groups().retentionLeftMillis("billing", 0)).isEqualTo(-1);
+    assertThat(groups().retentionLeftMillis("nobody", 50_000)).isEqualTo(-1);
+    assertThat(groups().read("billing", 50_000).getRetentionLeftMillis()).isZero();
+    assertThat(read().getRetentionLeftMillis()).isEqualTo(-1);
+    commit(at(5, 20));
+    assertThat(read().getLagRecords()).isZero();
+    assertThat(read().getLagMillis()).isZero();
+    assertThat(groups().read("billing", 100_000).getRetentionLeftMillis()).isEqualTo(-1);
+    assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(-1);
+  }
+
+  @Test
+  void aGroupThatRetentionOvertookIsToldTheExactNumberOfLostRecords() {
+    fixture.store(40);
+    claim(5, "m");
+    commit(at(5, 10).addProcessed(range(12, 15)).addProcessed(range(29, 33)));
+    fixture.partition.deleteRecords(
+        DeleteRecordsPartition.newBuilder().setBefore(30).build(), done -> {});
+    fixture.raft.commitAll();
+    // 10, 11, and 15 to 28.
+    assertThat(read().getRecordsLost()).isEqualTo(16);
+    assertThat(read().getLagRecords()).isEqualTo(7);
+    ClaimResult next = claim(6, "n");
+    assertThat(next.getRecordsLost()).isEqualTo(16);
+    assertThat(next.getLogStart()).isEqualTo(30);
+    FetchFixture.Fetch fetch = fetches.fetch(fetchOf(6, 10));
+    assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
+    assertThat(fetch.result(0).getRecordsLost()).isEqualTo(16);
+    assertThat(fetch.result(0).getLogStart()).isEqualTo(30);
+    commit(at(6, 33));
+    assertThat(read().getRecordsLost()).isZero();
+  }
+
+  // --------------------------------------------------------------------------------------- fetch
+
+  private FetchRequest.Builder fetchOf(long epoch, long position) {
+    return FetchFixture.request(fixture.from(position).setClaimEpoch(epoch))
+        .setGroup("billing")
+        .setMember("m");
+  }
+
+  @Test
+  void aFetchNeedsTheClaimInForce() {
+    fixture.store(20);
+    assertThat(fetches.fetch(fetchOf(5, 0)).code(0)).isEqualTo(ErrorCode.NOT_CLAIMED);
+    claim(5, "m");
+    assertThat(fetches.fetch(fetchOf(5, 0)).code(0)).isEqualTo(ErrorCode.NONE);
+    FetchFixture.Fetch stale = fetches.fetch(fetchOf(4, 0));
+    assertThat(stale.code(0)).isEqualTo(ErrorCode.CLAIM_FENCED);
+    assertThat(stale.result(0).getFenceEpoch()).isEqualTo(5);
+    FetchFixture.Fetch early = fetches.fetch(fetchOf(6, 0));
+    assertThat(early.code(0)).isEqualTo(ErrorCode.NOT_CLAIMED);
+    commit(at(5, 20).setRelease(true));
+    assertThat(fetches.fetch(fetchOf(5, 20)).code(0)).isEqualTo(ErrorCode.NOT_CLAIMED);
+  }
+
+  @Test
+  void whatWasSentToTheHolderIsKnownAsFarAsItsFetchesTell() {
+    fixture.store(10);
+    fixture.store(10);
+    assertThat(read().getSentEnd()).isEqualTo(-1);
+    claim(5, "m");
+    assertThat(read().getSentEnd()).isEqualTo(-1);
+    FetchRequest.Builder one = fetchOf(5, 0).setPrefetchRecords(10);
+    assertThat(fetches.fetch(one).code(0)).isEqualTo(ErrorCode.NONE);
+    assertThat(read().getSentEnd()).isEqualTo(10);
+    // The answer was lost: asked again from the same place, and from before it.
+    fetches.fetch(fetchOf(5, 10).setPrefetchRecords(10));
+    assertThat(read().getSentEnd()).isEqualTo(20);
+    FetchFixture.Fetch waiting =
+        fetches.fetch(
+            fetchOf(5, 4)
+                .setPrefetchRecords(10)
+                .setInFlightRecords(10)
+                .setPartitions(0, fixture.from(4).setClaimEpoch(5).setInFlightRecords(10)));
+    assertThat(waiting.done()).isFalse();
+    assertThat(read().getSentEnd()).isEqualTo(4);
+    // A fetch of an older claim says nothing, and a new claim nothing yet.
+    assertThat(fetches.fetch(fetchOf(4, 18)).code(0)).isEqualTo(ErrorCode.CLAIM_FENCED);
+    assertThat(read().getSentEnd()).isEqualTo(4);
+    claim(9, "n");
+    assertThat(read().getSentEnd()).isEqualTo(-1);
+    fetches.fetch(fetchOf(9, 20));
+    assertThat(read().getSentEnd()).isEqualTo(20);
+    commit(at(9, 20).setRelease(true));
+    assertThat(read().getSentEnd()).isEqualTo(-1);
+  }
+
+  @Test
+  void anotherTermOfLeadershipKnowsNothingOfWhatWasSentInTheLast() {
+    fixture.store(10);
+    claim(5, "m");
+    fetches.fetch(fetchOf(5, 0));
+    assertThat(read().getSentEnd()).isEqualTo(10);
+    fixture.raft.stepDown(2, 0);
+    fixture.raft.lead(3);
+    assertThat(read().getSentEnd()).isEqualTo(-1);
+  }
+
+  @Test
+  void groupsAreListedInPagesByName() {
+    for (String group : List.of("c", "a", "d", "b")) {
+      groups()
+          .claim(
+              group,
+              "m",
+              ClaimPartition.newBuilder().setEpoch(1).build(),
+              new CompletableFuture<ClaimResult>()::complete);
+      fixture.clock.millis += 1_000;
+      fixture.raft.commitAll();
+    }
+    assertThat(groups().namesAfter("", 3)).containsExactly("a", "b", "c");
+    assertThat(groups().namesAfter("c", 3)).containsExactly("d");
+    assertThat(groups().namesAfter("d", 3)).isEmpty();
+  }
+
+  @Test
+  void aNewClaimEndsTheLongPollOfTheOlderOneAndACommitWakesNobody() {
+    fixture.store(20);
+    claim(5, "m");
+    FetchFixture.Fetch waiting = fetches.fetch(fetchOf(5, 20));
+    commit(at(5, 10));
+    assertThat(waiting.done()).isFalse();
+    claim(9, "n");
+    assertThat(waiting.done()).isTrue();
+    assertThat(waiting.code(0)).isEqualTo(ErrorCode.CLAIM_FENCED);
+    assertThat(waiting.result(0).getFenceEpoch()).isEqualTo(9);
+  }
+
+  @Test
+  void tenThousandEmptyLongPollsWriteNothing() {
+    fixture.store(20);
+    claim(5, "m");
+    int proposals = fixture.raft.proposals();
+    long bytes = fixture.log.sizeBytes();
+    for (int i = 0; i < 10_000; i++) {
+      FetchFixture.Fetch poll = fetches.fetch(fetchOf(5, 20).setMaxWaitMillis(1));
+      fetches.timer.advance(2);
+      assertThat(poll.done()).isTrue();
+      assertThat(poll.result(0).getSize()).isZero();
+    }
+    assertThat(fixture.raft.proposals()).isEqualTo(proposals);
+    assertThat(fixture.log.sizeBytes()).isEqualTo(bytes);
+  }
+
+  // -------------------------------------------------------------------------------------- limits
+
+  @Test
+  void whatIsMalformedIsRefusedBeforeTheLog() {
+    fixture.store(20);
+    claim(5, "m");
+    int proposals = fixture.raft.proposals();
+    assertThat(code(committing(at(-1, 3)).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(code(committing(at(5, 3).setFenceEpoch(9)).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(code(committing(at(5, 3).addProcessed(range(2, 4))).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(code(committing(at(5, 3).setMetadata("x".repeat(4097))).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(code(claiming(0, "m", StartPolicy.START_EARLIEST).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(code(claiming(7, "", StartPolicy.START_EARLIEST).join().getError()))
+        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+    assertThat(fixture.raft.proposals()).isEqualTo(proposals);
+  }
+}

@@ -1,0 +1,130 @@
+package io.millrace.broker.state;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import net.jqwik.api.Arbitraries;
+import net.jqwik.api.Arbitrary;
+import net.jqwik.api.Combinators;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.Provide;
+
+/** Sets of processed records against bits. */
+class ProcessedOffsetsProperties {
+
+  private static final int SPACE = 120;
+
+  /** An offset and gaps and lengths of the ranges above it; lengths of 0 make ranges touch. */
+  @Provide
+  Arbitrary<ProcessedOffsets> sets() {
+    Arbitrary<Integer> offset = Arbitraries.integers().between(0, 40);
+    Arbitrary<List<Integer>> steps =
+        Arbitraries.integers().between(0, 7).list().ofMinSize(0).ofMaxSize(16);
+    return Combinators.combine(offset, steps).as(ProcessedOffsetsProperties::build);
+  }
+
+  private static ProcessedOffsets build(int offset, List<Integer> steps) {
+    List<Long> ranges = ranges(offset, steps);
+    assertThat(ProcessedOffsets.validate(offset, ranges)).isNull();
+    return ProcessedOffsets.of(offset, ranges);
+  }
+
+  private static List<Long> ranges(int offset, List<Integer> steps) {
+    List<Long> ranges = new ArrayList<>();
+    long at = offset;
+    for (int i = 0; i + 1 < steps.size(); i += 2) {
+      long first = at + steps.get(i);
+      long end = first + steps.get(i + 1) + 1;
+      ranges.add(first);
+      ranges.add(end);
+      at = end;
+    }
+    return ranges;
+  }
+
+  private static BitSet bits(ProcessedOffsets set) {
+    BitSet bits = new BitSet();
+    bits.set(0, (int) set.offset());
+    for (int i = 0; i < set.ranges(); i++) {
+      bits.set((int) set.first(i), (int) set.end(i));
+    }
+    return bits;
+  }
+
+  @Property
+  void theOffsetIsTheFirstMissingRecordAndRangesDoNotTouch(@ForAll("sets") ProcessedOffsets set) {
+    long last = set.offset();
+    for (int i = 0; i < set.ranges(); i++) {
+      assertThat(set.first(i)).isGreaterThan(last);
+      assertThat(set.end(i)).isGreaterThan(set.first(i));
+      last = set.end(i);
+    }
+    assertThat(set.offset()).isEqualTo(bits(set).nextClearBit(0));
+    assertThat(set.end()).isEqualTo(bits(set).length());
+  }
+
+  @Property
+  void unionIsTheUnion(
+      @ForAll("sets") ProcessedOffsets one, @ForAll("sets") ProcessedOffsets other) {
+    BitSet expected = bits(one);
+    expected.or(bits(other));
+    ProcessedOffsets union = one.union(other);
+    assertThat(bits(union)).isEqualTo(expected);
+    assertThat(union).isEqualTo(other.union(one));
+    assertThat(union.union(one)).isEqualTo(union);
+    assertThat(ProcessedOffsets.of(union.offset(), union.bounds())).isEqualTo(union);
+  }
+
+  @Property
+  void whatIsMissingIsCounted(@ForAll("sets") ProcessedOffsets set) {
+    BitSet bits = bits(set);
+    for (int record = 0; record < SPACE; record++) {
+      assertThat(set.contains(record)).isEqualTo(bits.get(record));
+      assertThat(set.firstUnprocessed(record)).isEqualTo(bits.nextClearBit(record));
+    }
+    for (int from = 0; from < SPACE; from += 3) {
+      for (int to = from; to < SPACE; to += 5) {
+        long expected = to - from - bits.get(from, to).cardinality();
+        assertThat(set.countUnprocessed(from, to)).isEqualTo(expected);
+      }
+    }
+    assertThat(set.countUnprocessed(10, 5)).isZero();
+  }
+
+  @Example
+  void tooManyRangesLoseTheHighestAndSkipNothing() {
+    long[] even = new long[2 * (ProcessedOffsets.MAX_RANGES + 5)];
+    for (int i = 0; i < even.length / 2; i++) {
+      even[2 * i] = 10L + 2 * i;
+      even[2 * i + 1] = 11L + 2 * i;
+    }
+    ProcessedOffsets set = ProcessedOffsets.of(0, even);
+    assertThat(set.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
+    assertThat(set.contains(10)).isTrue();
+    assertThat(set.end()).isEqualTo(10 + 2 * ProcessedOffsets.MAX_RANGES - 1);
+    ProcessedOffsets more = set.union(ProcessedOffsets.of(0, List.of(3L, 4L)));
+    assertThat(more.contains(3)).isTrue();
+    assertThat(more.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
+    assertThat(more.contains(set.end() - 1)).isFalse();
+  }
+
+  @Example
+  void faultsAreNamed() {
+    assertThat(ProcessedOffsets.validate(-1, List.of())).contains("-1", "negative");
+    assertThat(ProcessedOffsets.validate(5, List.of(4L, 6L))).contains("4 to 6", "below 5");
+    assertThat(ProcessedOffsets.validate(5, List.of(6L, 6L))).contains("6 to 6", "empty");
+    assertThat(ProcessedOffsets.validate(5, List.of(6L, 9L, 8L, 10L)))
+        .contains("8 to 10", "below 9");
+    assertThat(ProcessedOffsets.validate(5, List.of(6L))).isNotNull();
+    List<Long> many = new ArrayList<>();
+    for (long i = 0; i <= ProcessedOffsets.MAX_RANGES; i++) {
+      many.add(10 + 2 * i);
+      many.add(11 + 2 * i);
+    }
+    assertThat(ProcessedOffsets.validate(0, many)).contains("1001 processed ranges", "1000");
+  }
+}
