@@ -1,11 +1,7 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.StandardHeaders;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureHeaders;
@@ -13,8 +9,12 @@ import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.error.PermanentFailureException;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.StandardHeaders;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.SegmentName;
-import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;

@@ -6,18 +6,18 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientDeath;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.PausedKey;
-import io.millrace.client.error.PermanentFailureException;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.MemberNote;
 import java.time.Duration;
 import java.time.Instant;
@@ -121,7 +121,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     createTopic(12);
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < 120; i++) {
-        producer.send(record("k" + i, "v" + i).toPartition(i % 12));
+        producer.send(record("k" + i, "v" + i).withPartition(i % 12));
       }
     }
     AtomicInteger inside = new AtomicInteger();

@@ -5,10 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientDeath;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -17,8 +15,10 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.error.PermanentFailureException;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -127,7 +127,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   private void load(AtomicBoolean stop) {
     try (Producer producer = client.producer(new ProducerConfig().withLingerMillis(1))) {
       for (int i = 0; !stop.get(); i++) {
-        producer.send(record("k" + i % 97, "v" + i).toPartition(i % 6));
+        producer.send(record("k" + i % 97, "v" + i).withPartition(i % 6));
         LockSupport.parkNanos(2_000_000);
       }
     }

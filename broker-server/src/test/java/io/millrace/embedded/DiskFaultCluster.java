@@ -12,15 +12,15 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -67,11 +67,11 @@ abstract class DiskFaultCluster {
     this.random = new Random(seed);
   }
 
-  void start(io.millrace.client.FsyncPolicy fsync) throws Exception {
+  void start(io.millrace.client.admin.FsyncPolicy fsync) throws Exception {
     start(fsync, 3_600_000);
   }
 
-  void start(io.millrace.client.FsyncPolicy fsync, long scrubMillis) throws Exception {
+  void start(io.millrace.client.admin.FsyncPolicy fsync, long scrubMillis) throws Exception {
     System.out.println("disk fault seed " + seed);
     for (int id = 1; id <= 3; id++) {
       disks.put(id, new SimulatedDisk(seed + id));
@@ -107,7 +107,7 @@ abstract class DiskFaultCluster {
 
   void produce(int count) throws Exception {
     List<String> values = new ArrayList<>();
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     try (MillraceClient client = connect();
         Producer producer =
             client.producer(
@@ -119,7 +119,7 @@ abstract class DiskFaultCluster {
             producer.send(ProducerRecord.of(TOPIC, null, value.getBytes(StandardCharsets.UTF_8))));
       }
       for (int i = 0; i < count; i++) {
-        Receipt receipt = receipts.get(i).get(60, TimeUnit.SECONDS);
+        RecordMetadata receipt = receipts.get(i).get(60, TimeUnit.SECONDS);
         acknowledged.put(receipt.offset(), values.get(i));
       }
     }

@@ -4,15 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -47,7 +47,7 @@ class EmbeddedClusterIT {
   void recordsComeBackInOrderWhileTheLeaderIsKilledAndRestarted() throws Exception {
     client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
     int records = 3000;
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     try (Producer producer = client.producer(new ProducerConfig().withBatchBytes(4096))) {
       for (int i = 0; i < records; i++) {
         receipts.add(
@@ -61,7 +61,7 @@ class EmbeddedClusterIT {
           cluster.start(leader);
         }
       }
-      for (CompletableFuture<Receipt> receipt : receipts) {
+      for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(60, TimeUnit.SECONDS);
       }
     }

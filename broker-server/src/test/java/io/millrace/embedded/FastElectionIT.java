@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -58,11 +58,11 @@ class FastElectionIT {
 
   @Test
   void aLeaderThatDiesIsReplaced() throws Exception {
-    Receipt before = produce("before");
+    RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.kill(leader);
     awaitLeaderOtherThan(leader);
-    Receipt after = produce("after");
+    RecordMetadata after = produce("after");
     assertThat(after.offset()).isEqualTo(before.offset() + 1);
     assertThat(after.term()).isGreaterThan(before.term());
   }
@@ -72,7 +72,7 @@ class FastElectionIT {
    */
   @Test
   void aLeaderThatDiesIsReplacedWhereAVoteTakesLong() throws Exception {
-    Receipt before = produce("before");
+    RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     disk.syncTakes(150);
     cluster.kill(leader);
@@ -82,7 +82,7 @@ class FastElectionIT {
 
   @Test
   void aLeaderThatFallsSilentIsReplaced() throws Exception {
-    Receipt before = produce("before");
+    RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.isolate(leader);
     cluster.await(
@@ -99,7 +99,7 @@ class FastElectionIT {
   /** Its lease would last for many seconds more, so the lease alone must not be trusted. */
   @Test
   void aReplacedLeaderThatClientsStillReachSaysNoLatest() throws Exception {
-    Receipt before = produce("before");
+    RecordMetadata before = produce("before");
     int old = cluster.leaderOf(TOPIC, 0);
     List<TopicPartition> asked = List.of(new TopicPartition(TOPIC, 0));
     try (MillraceClient ofOld = MillraceClient.connect(cluster.addressOf(old))) {
@@ -113,7 +113,7 @@ class FastElectionIT {
                   .filter(id -> id != old)
                   .anyMatch(id -> leads(id, before.term())));
       int other = cluster.ids().stream().filter(id -> leads(id, before.term())).findFirst().get();
-      Receipt after;
+      RecordMetadata after;
       try (MillraceClient ofNew = MillraceClient.connect(cluster.addressOf(other));
           Producer producer = ofNew.producer(new ProducerConfig())) {
         after =
@@ -136,7 +136,7 @@ class FastElectionIT {
 
   @Test
   void afterAStopOfAllAMajorityElectsAtOnce() throws Exception {
-    Receipt before = produce("before");
+    RecordMetadata before = produce("before");
     for (int id : cluster.ids()) {
       cluster.kill(id);
     }
@@ -169,7 +169,7 @@ class FastElectionIT {
     return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
   }
 
-  private Receipt produce(String text) throws Exception {
+  private RecordMetadata produce(String text) throws Exception {
     try (MillraceClient client = connect();
         Producer producer = client.producer(new ProducerConfig())) {
       byte[] value = text.getBytes(StandardCharsets.UTF_8);

@@ -8,18 +8,18 @@ import io.millrace.broker.cluster.LeaderMover;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.client.ClientConfig;
-import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ReplicaHealth;
@@ -143,13 +143,13 @@ class FullDiskIT {
     try (MillraceClient client = connect();
         Producer producer = producer(client, 3000)) {
       // On their way before anybody has looked at the disk: a write itself fails.
-      List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int i = 0; i < 300; i++) {
         receipts.add(producer.send(record(topic)));
       }
       receipts.get(0).get(30, TimeUnit.SECONDS);
       disks.values().forEach(FullDiskIT::fill);
-      for (CompletableFuture<Receipt> each : receipts) {
+      for (CompletableFuture<RecordMetadata> each : receipts) {
         acknowledged += each.handle((r, failure) -> failure == null ? 1 : 0).get();
       }
     }
@@ -312,11 +312,11 @@ class FullDiskIT {
   private int produce(String topic, int count) throws Exception {
     try (MillraceClient client = connect();
         Producer producer = producer(client, 60_000)) {
-      List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int i = 0; i < count; i++) {
         receipts.add(producer.send(record(topic)));
       }
-      for (CompletableFuture<Receipt> each : receipts) {
+      for (CompletableFuture<RecordMetadata> each : receipts) {
         each.get(90, TimeUnit.SECONDS);
       }
       return receipts.size();

@@ -5,14 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
@@ -142,7 +142,7 @@ class GroupsIT {
     Random random = new Random(42);
     int transfers = 0;
     int coordinators = 0;
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     long started = System.nanoTime();
     try (Producer producer =
         client.producer(new ProducerConfig().withDeliveryTimeoutMillis(60_000))) {
@@ -160,13 +160,13 @@ class GroupsIT {
         members.forEach(GroupTestMember::check);
         assertThat(ledger.problems()).isEmpty();
       }
-      for (CompletableFuture<Receipt> receipt : receipts) {
+      for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(60, TimeUnit.SECONDS);
       }
     }
     long[] ends = new long[PARTITIONS];
-    for (CompletableFuture<Receipt> receipt : receipts) {
-      Receipt stored = receipt.join();
+    for (CompletableFuture<RecordMetadata> receipt : receipts) {
+      RecordMetadata stored = receipt.join();
       ends[stored.partition()] = Math.max(ends[stored.partition()], stored.offset() + 1);
     }
     for (int p = 0; p < PARTITIONS; p++) {
@@ -412,11 +412,11 @@ class GroupsIT {
       throws Exception {
     long end = System.nanoTime() + maxMillis * 1_000_000;
     while (System.nanoTime() < end && !until.getAsBoolean()) {
-      List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int p = 0; p < PARTITIONS; p++) {
-        receipts.add(producer.send(ProducerRecord.of(TOPIC, new byte[10]).toPartition(p)));
+        receipts.add(producer.send(ProducerRecord.of(TOPIC, new byte[10]).withPartition(p)));
       }
-      for (CompletableFuture<Receipt> receipt : receipts) {
+      for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(30, TimeUnit.SECONDS);
       }
     }
@@ -443,7 +443,7 @@ class GroupsIT {
         }
         most = Math.max(most, members.size());
         for (int i = 0; i < 30; i++, sent++) {
-          Receipt stored =
+          RecordMetadata stored =
               producer
                   .send(ProducerRecord.of(TOPIC, null, ("record " + sent).getBytes()))
                   .get(30, TimeUnit.SECONDS);

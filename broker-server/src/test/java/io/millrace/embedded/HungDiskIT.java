@@ -3,14 +3,14 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.RetentionTimes;
-import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.message.Gauge;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -63,7 +63,7 @@ class HungDiskIT extends DiskFaultCluster {
       // A segment leaves only behind a checkpoint.
       client.admin().deleteRecords(ORDERS, 1).get(30, TimeUnit.SECONDS);
       await(stateMachineWaits);
-      CompletableFuture<Receipt> inFlight = producer.send(order());
+      CompletableFuture<RecordMetadata> inFlight = producer.send(order());
 
       produce(50);
       assertThat(unwrittenBytes(hung)).isPositive();

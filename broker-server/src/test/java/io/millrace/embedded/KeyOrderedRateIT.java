@@ -4,12 +4,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Random;

@@ -14,7 +14,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.nio.file.Files;

@@ -7,7 +7,7 @@ import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;

@@ -4,15 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.nio.charset.StandardCharsets;
@@ -69,10 +69,10 @@ class MinorityIT {
 
       cluster.kill(others.get(1));
       // The leader believes in its leadership for a moment: these are proposed and cannot commit.
-      List<CompletableFuture<Receipt>> first = sendAsync(producer, "proposed", 3);
+      List<CompletableFuture<RecordMetadata>> first = sendAsync(producer, "proposed", 3);
       collect(first, "proposed", outcomes);
       // By now it has stepped down, so these never leave the client's hands.
-      List<CompletableFuture<Receipt>> later = sendAsync(producer, "never proposed", 3);
+      List<CompletableFuture<RecordMetadata>> later = sendAsync(producer, "never proposed", 3);
       collect(later, "never proposed", outcomes);
       assertThat(outcome(outcomes, "proposed")).containsOnly(Outcome.UNKNOWN);
       assertThat(outcome(outcomes, "never proposed")).containsOnly(Outcome.NOT_DONE);
@@ -100,9 +100,9 @@ class MinorityIT {
     collect(sendAsync(producer, text, count), text, outcomes);
   }
 
-  private static List<CompletableFuture<Receipt>> sendAsync(
+  private static List<CompletableFuture<RecordMetadata>> sendAsync(
       Producer producer, String text, int count) {
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       byte[] value = (text + " #" + i).getBytes(StandardCharsets.UTF_8);
       receipts.add(producer.send(ProducerRecord.of(TOPIC, null, value)));
@@ -111,7 +111,7 @@ class MinorityIT {
   }
 
   private static void collect(
-      List<CompletableFuture<Receipt>> receipts, String text, Map<String, Outcome> outcomes)
+      List<CompletableFuture<RecordMetadata>> receipts, String text, Map<String, Outcome> outcomes)
       throws InterruptedException {
     for (int i = 0; i < receipts.size(); i++) {
       Outcome outcome;

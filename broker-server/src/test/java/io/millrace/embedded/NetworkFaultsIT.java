@@ -7,7 +7,7 @@ import io.millrace.broker.net.RawClient;
 import io.millrace.broker.raft.transport.NetworkFaults.Flow;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;

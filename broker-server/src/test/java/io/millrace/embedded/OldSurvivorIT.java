@@ -5,13 +5,13 @@ import static io.millrace.embedded.RecoveryIT.get;
 import static io.millrace.embedded.RecoveryIT.of;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.Admin;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import java.time.Duration;

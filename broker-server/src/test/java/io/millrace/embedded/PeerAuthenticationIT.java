@@ -10,11 +10,11 @@ import io.millrace.broker.raft.transport.ClusterSecret;
 import io.millrace.broker.raft.transport.PeerTlsFiles;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -86,13 +86,13 @@ class PeerAuthenticationIT {
   }
 
   private void produce(String topic, int count) throws Exception {
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < count; i++) {
         byte[] value = ("v" + i).getBytes(StandardCharsets.UTF_8);
         receipts.add(producer.sendBlocking(ProducerRecord.of(topic, null, value), WAIT_MILLIS));
       }
-      for (CompletableFuture<Receipt> receipt : receipts) {
+      for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(60, TimeUnit.SECONDS);
       }
     }

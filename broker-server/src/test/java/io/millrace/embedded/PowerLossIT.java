@@ -5,15 +5,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -93,7 +93,7 @@ class PowerLossIT {
   }
 
   private void runUntilPowerLoss(EmbeddedCluster cluster) throws Exception {
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     List<String> values = new ArrayList<>();
     ProducerConfig config =
         new ProducerConfig()
@@ -120,9 +120,9 @@ class PowerLossIT {
       producer.close(0);
     }
     for (int i = 0; i < receipts.size(); i++) {
-      CompletableFuture<Receipt> receipt = receipts.get(i);
+      CompletableFuture<RecordMetadata> receipt = receipts.get(i);
       if (receipt.isDone() && !receipt.isCompletedExceptionally()) {
-        Receipt r = receipt.join();
+        RecordMetadata r = receipt.join();
         String before = acknowledged.get(r.partition()).put(r.offset(), values.get(i));
         assertThat(before).as("offset %d was acknowledged twice", r.offset()).isNull();
       }

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.cluster.PartitionEntry;
-import io.millrace.client.Admin;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
@@ -127,7 +127,7 @@ class RecoveryIT {
                         .admin()
                         .listOffsets(
                             List.of(new TopicPartition("orders", 0)),
-                            io.millrace.client.OffsetSpec.latest()))
+                            io.millrace.client.admin.OffsetSpec.latest()))
                     .values()
                     .iterator()
                     .next()

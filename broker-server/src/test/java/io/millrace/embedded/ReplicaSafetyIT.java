@@ -7,11 +7,11 @@ import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -324,9 +324,9 @@ class ReplicaSafetyIT {
         new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
   }
 
-  private Receipt produce(String text, int count) throws Exception {
+  private RecordMetadata produce(String text, int count) throws Exception {
     awaitLeader();
-    Receipt last = null;
+    RecordMetadata last = null;
     try (MillraceClient client = connect();
         Producer producer =
             client.producer(new ProducerConfig().withDeliveryTimeoutMillis(20_000))) {

@@ -30,7 +30,7 @@ class ResyncIT extends DiskFaultCluster {
 
   @Test
   void aFlippedBitBelowTheSyncMark() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
     // A start reads only what stands behind the newest checkpoint.
@@ -48,7 +48,7 @@ class ResyncIT extends DiskFaultCluster {
   /** In a closed segment of a running broker, which nobody reads: the scrub finds it. */
   @Test
   void aFlippedBitThatNobodyReads() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS, 200);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS, 200);
     produce(300);
     int leader = leader();
     Path closed = segments(leader).get(0);
@@ -65,7 +65,7 @@ class ResyncIT extends DiskFaultCluster {
   /** The leader sends what is on its disk; whoever reads it tells it so, and reads on elsewhere. */
   @Test
   void aFlippedBitThatAReaderMeets() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     int leader = leader();
     disks.get(leader).flip(segments(leader).get(0), 30_000, 5);
@@ -76,7 +76,7 @@ class ResyncIT extends DiskFaultCluster {
 
   @Test
   void lostSegments() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
     segments(3).forEach(disks.get(3)::lose);
@@ -87,7 +87,7 @@ class ResyncIT extends DiskFaultCluster {
 
   @Test
   void aLostDirectory() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
     Path lost = replicaDirectory(3);
@@ -103,7 +103,7 @@ class ResyncIT extends DiskFaultCluster {
 
   @Test
   void aDirectoryLostWhileTheBrokerRuns() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(100);
     Path lost = replicaDirectory(3);
     for (Path path : List.copyOf(disks.get(3).allContent().keySet())) {
@@ -124,7 +124,7 @@ class ResyncIT extends DiskFaultCluster {
   /** With the other acknowledging replica away: unavailable, not lost, and back when it returns. */
   @Test
   void damageWhileAnotherReplicaIsAway() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(2);
     cluster.kill(3);
@@ -155,7 +155,7 @@ class ResyncIT extends DiskFaultCluster {
   /** Killed at any moment of its refill, again and again, a replica comes back by itself. */
   @Test
   void killedWhileItIsRefilled() throws Exception {
-    start(io.millrace.client.FsyncPolicy.ALWAYS);
+    start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(400);
     cluster.kill(3);
     disks.get(3).flip(segments(3).get(0), 3000, 1);
@@ -197,7 +197,7 @@ class ResyncIT extends DiskFaultCluster {
    */
   @Test
   void whoLostItsTailDoesNotHelpToForgetIt() throws Exception {
-    start(io.millrace.client.FsyncPolicy.OS);
+    start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(20);
     int c = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
     cluster.isolate(c);
@@ -232,7 +232,7 @@ class ResyncIT extends DiskFaultCluster {
   /** Nobody knows then how the last run ended, so it may have ended like that. */
   @Test
   void aDamagedNoteOfTheLastRunIsTakenForALossOfPower() throws Exception {
-    start(io.millrace.client.FsyncPolicy.OS);
+    start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);
     cluster.stop(3);
     Path lastRun = cluster.dataDirectory(3).resolve("last-run");
@@ -258,7 +258,7 @@ class ResyncIT extends DiskFaultCluster {
   /** No replica may vote, so none can lead: what is left of all logs together decides. */
   @Test
   void whenAllLostPowerTheNewestLogDecides() throws Exception {
-    start(io.millrace.client.FsyncPolicy.OS);
+    start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);
     disks.values().forEach(SimulatedDisk::kill);
     for (int id : cluster.ids()) {

@@ -6,18 +6,18 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.error.RecordsLostException;
+import io.millrace.client.errors.RecordsLostException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ReplicaHealth;
@@ -115,7 +115,7 @@ class RetentionIT {
     long total = 160L << 20;
     long bytesPerSecond = 12L << 20;
     long largest = 0;
-    List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     long begin = System.nanoTime();
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (long sent = 0; sent < total; sent += value.length) {
@@ -128,7 +128,7 @@ class RetentionIT {
           }
         }
       }
-      for (CompletableFuture<Receipt> receipt : receipts) {
+      for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(60, TimeUnit.SECONDS);
       }
     }
@@ -203,7 +203,7 @@ class RetentionIT {
               lost -> {
                 assertThat(position[0]).isBetween(1L, 32L);
                 assertThat(lost.recordsLost()).isEqualTo(33 - position[0]);
-                assertThat(lost.logStart()).isEqualTo(33);
+                assertThat(lost.logStartOffset()).isEqualTo(33);
               });
 
       long read = skipping.position(PARTITION);
@@ -334,8 +334,8 @@ class RetentionIT {
   }
 
   /** One batch for each record. */
-  private Receipt produce(int count, int bytes) throws Exception {
-    Receipt last = null;
+  private RecordMetadata produce(int count, int bytes) throws Exception {
+    RecordMetadata last = null;
     try (Producer producer =
         client.producer(new ProducerConfig().withDeliveryTimeoutMillis(40_000))) {
       for (int i = 0; i < count; i++) {

@@ -3,9 +3,9 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.nio.file.Path;

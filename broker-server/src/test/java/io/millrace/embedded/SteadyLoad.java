@@ -3,13 +3,13 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.nio.charset.StandardCharsets;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.Broker;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.protocol.message.Gauge;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,7 +1,8 @@
 package io.millrace.client;
 
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.net.BrokerAddress;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.util.Checks;
 import java.util.List;
 
 /**

@@ -1,21 +1,25 @@
 package io.millrace.client;
 
-import io.millrace.client.admin.AdminImpl;
+import io.millrace.client.admin.Admin;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.UnreachableException;
-import io.millrace.client.internal.Callbacks;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.admin.AdminImpl;
 import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.group.ConsumerImpl;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.net.Connections;
-import io.millrace.client.producer.ProducerImpl;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.network.Connections;
+import io.millrace.client.internal.produce.ProducerImpl;
+import io.millrace.client.internal.util.CallbackExecutor;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -60,7 +64,7 @@ public final class MillraceClient implements AutoCloseable {
 
   /** Threads start here; when one cannot, none is left behind. */
   private static ClientContext newContext(ClientConfig config) {
-    Callbacks callbacks = new Callbacks(config.clientId());
+    CallbackExecutor callbacks = new CallbackExecutor(config.clientId());
     Connections connections = null;
     try {
       connections = new Connections(config);

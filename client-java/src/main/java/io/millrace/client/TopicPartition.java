@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import io.millrace.client.internal.util.Checks;
+
 /** One partition of a topic. */
 public record TopicPartition(String topic, int partition) {
 

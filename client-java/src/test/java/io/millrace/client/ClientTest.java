@@ -10,14 +10,22 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.error.UnknownTopicException;
-import io.millrace.client.error.UnreachableException;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -70,7 +78,7 @@ class ClientTest {
   @Test
   void producesAndReadsBack() {
     try (MillraceClient client = connect()) {
-      List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       try (Producer producer = client.producer(new ProducerConfig())) {
         for (int i = 0; i < 10_000; i++) {
           receipts.add(producer.send(keyed("t", "k" + i % 100, "v" + i)));
@@ -240,7 +248,7 @@ class ClientTest {
             .withMetadataMaxAgeMillis(100);
     try (MillraceClient client = MillraceClient.connect(config)) {
       TopicPartition late = new TopicPartition("late", 0);
-      CompletableFuture<Receipt> sent =
+      CompletableFuture<RecordMetadata> sent =
           client.producer(new ProducerConfig()).send(to("late", 0, "a"));
       Reader reader = client.reader(new ReaderConfig());
       reader.assign(List.of(late));
@@ -258,7 +266,7 @@ class ClientTest {
   /** Whom the client happens to be connected to must not decide what exists. */
   @Test
   void whetherATopicExistsIsAskedOfABrokerThatIsNotCutOff() {
-    cluster.cutOff(1);
+    cluster.isolate(1);
     try (MillraceClient client =
         MillraceClient.connect(ClientConfig.of(cluster.broker(1).address()))) {
       client.awaitConnected(5_000);
@@ -403,7 +411,7 @@ class ClientTest {
       cluster.script(
           (broker, kind, request) ->
               kind == ApiKind.CREATE_TOPIC && count[0]++ < 2
-                  ? Fault.refuse(ErrorCode.NO_METADATA_LEADER)
+                  ? Fault.reject(ErrorCode.NO_METADATA_LEADER)
                   : Fault.NONE);
       assertThat(get(client.admin().createTopic(TopicSpec.of("slow", 1, 1))).name())
           .isEqualTo("slow");
@@ -417,7 +425,7 @@ class ClientTest {
     MillraceClient client = connect();
     cluster.script(
         (broker, kind, request) ->
-            kind == ApiKind.OFFSET_FETCH ? Fault.refuseEach(ErrorCode.NOT_READY) : Fault.NONE);
+            kind == ApiKind.OFFSET_FETCH ? Fault.rejectEach(ErrorCode.NOT_READY) : Fault.NONE);
     CompletableFuture<?> offsets =
         client.admin().committedOffsets("g", List.of(new TopicPartition("t", 0)));
     await().until(() -> cluster.seen(ApiKind.OFFSET_FETCH).size() > 1);
@@ -480,7 +488,8 @@ class ClientTest {
             .whenComplete((r, e) -> client.close()));
     cluster.brokersDown();
     MillraceClient lonely = connect();
-    CompletableFuture<Receipt> never = lonely.producer(new ProducerConfig()).send(to("t", 0, "b"));
+    CompletableFuture<RecordMetadata> never =
+        lonely.producer(new ProducerConfig()).send(to("t", 0, "b"));
     lonely.close(50);
     assertThat(failure(never)).isInstanceOf(ClientClosedException.class);
     await().untilAsserted(() -> assertThat(ourThreads()).isEmpty());

@@ -3,10 +3,12 @@ package io.millrace.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.net.BrokerAddress;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.producer.ProducerConfig;
 import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;

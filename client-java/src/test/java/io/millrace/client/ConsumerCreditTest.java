@@ -7,6 +7,8 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.frame.ApiKind;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;

@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;

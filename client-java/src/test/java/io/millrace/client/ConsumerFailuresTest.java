@@ -19,6 +19,11 @@ import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.consumer.TypedHandler;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.JsonSerde;
+import io.millrace.client.serialization.Serde;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -48,7 +53,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               if (value(record).equals("a1")) {
                 calls.incrementAndGet();
-                throw new io.millrace.client.error.RetryableFailureException("down");
+                throw new io.millrace.client.errors.RetryableFailureException("down");
               }
               see(record);
             });
@@ -88,9 +93,9 @@ class ConsumerFailuresTest extends ConsumerFixture {
               cluster.script(
                   (broker, kind, request) ->
                       kind == ApiKind.PRODUCE && down.get()
-                          ? Fault.refuse(ErrorCode.SERVER_ERROR)
+                          ? Fault.reject(ErrorCode.SERVER_ERROR)
                           : Fault.NONE);
-              throw new io.millrace.client.error.PermanentFailureException("poison");
+              throw new io.millrace.client.errors.PermanentFailureException("poison");
             });
     await().until(() -> consumer.health().contains("cannot be copied to one.g.dlq"));
     assertThat(committed("one", 0)).isZero();
@@ -104,7 +109,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produceKeyed("one", "a1");
     cluster.script(
         (broker, kind, request) ->
-            kind == ApiKind.PRODUCE ? Fault.refuseEach(ErrorCode.NOT_READY) : Fault.NONE);
+            kind == ApiKind.PRODUCE ? Fault.rejectEach(ErrorCode.NOT_READY) : Fault.NONE);
     WeakReference<?> closed = closedWithACopyUnderWay();
     await()
         .until(
@@ -151,7 +156,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
                         .withRetryDelaysMillis(List.of(10L))),
             record -> {
               if (value(record).equals("v1") && calls.getAndIncrement() == 0) {
-                throw new io.millrace.client.error.RetryableFailureException("down");
+                throw new io.millrace.client.errors.RetryableFailureException("down");
               }
               see(record);
             });
@@ -186,7 +191,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   private static RecordHandler failsOnceThen(List<String> handled) {
     return record -> {
       if (FailureHeaders.of(record) == null) {
-        throw new io.millrace.client.error.RetryableFailureException("down");
+        throw new io.millrace.client.errors.RetryableFailureException("down");
       }
       handled.add(value(record));
     };
@@ -217,7 +222,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               inHandler.countDown();
               goOn.await();
-              throw new io.millrace.client.error.RetryableFailureException("down");
+              throw new io.millrace.client.errors.RetryableFailureException("down");
             });
     inHandler.await();
     Thread closing = new Thread(consumer::close);
@@ -264,7 +269,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               see(record);
               if (value(record).equals("a1")) {
-                throw new io.millrace.client.error.PermanentFailureException("poison");
+                throw new io.millrace.client.errors.PermanentFailureException("poison");
               }
             });
     await().until(() -> consumer.stats().deadLetters() == 3);
@@ -297,7 +302,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               calls.incrementAndGet();
               if (down.get()) {
-                throw new io.millrace.client.error.RetryableFailureException("down");
+                throw new io.millrace.client.errors.RetryableFailureException("down");
               }
               see(record);
             });

@@ -10,6 +10,8 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.fake.FakeCluster;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

@@ -10,6 +10,8 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -79,7 +81,7 @@ class ConsumerKeysTest extends ConsumerFixture {
             config,
             record -> {
               if (value(record).startsWith("bad")) {
-                throw new io.millrace.client.error.PermanentFailureException("poison");
+                throw new io.millrace.client.errors.PermanentFailureException("poison");
               }
               see(record);
             });
@@ -118,7 +120,7 @@ class ConsumerKeysTest extends ConsumerFixture {
                 .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.PAUSE_KEY)),
             record -> {
               if (broken.get() && value(record).equals("a1")) {
-                throw new io.millrace.client.error.PermanentFailureException("not yet");
+                throw new io.millrace.client.errors.PermanentFailureException("not yet");
               }
               see(record);
             });

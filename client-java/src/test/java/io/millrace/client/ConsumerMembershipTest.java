@@ -63,7 +63,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
             request instanceof GroupHeartbeatRequest heartbeat
                     && heartbeat.getKind() == HeartbeatKind.HEARTBEAT_LEAVE
                     && refused.incrementAndGet() <= 2
-                ? Fault.refuse(ErrorCode.NOT_LEADER)
+                ? Fault.reject(ErrorCode.NOT_LEADER)
                 : Fault.NONE);
 
     consumer.close();
@@ -221,8 +221,8 @@ class ConsumerMembershipTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             switch (kind) {
-              case FETCH -> Fault.refuseEach(ErrorCode.NOT_CLAIMED);
-              case CLAIM -> Fault.refuseEach(ErrorCode.NOT_READY);
+              case FETCH -> Fault.rejectEach(ErrorCode.NOT_CLAIMED);
+              case CLAIM -> Fault.rejectEach(ErrorCode.NOT_READY);
               default -> Fault.NONE;
             });
     int claims = cluster.seen(ApiKind.CLAIM).size();

@@ -17,9 +17,12 @@ import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.error.PermanentFailureException;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -453,7 +456,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < 12; i++) {
         String key = String.valueOf(i / 2);
-        producer.send(ProducerRecord.of("t", bytes(key), bytes("v" + i)).toPartition(i / 2));
+        producer.send(ProducerRecord.of("t", bytes(key), bytes("v" + i)).withPartition(i / 2));
       }
     }
     Consumer consumer =

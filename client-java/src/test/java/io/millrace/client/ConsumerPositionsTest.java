@@ -5,15 +5,18 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.error.RecordsLostException;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
@@ -129,7 +132,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.FETCH && claimedOnly.get()
-                ? Fault.refuseEach(ErrorCode.NOT_READY)
+                ? Fault.rejectEach(ErrorCode.NOT_READY)
                 : Fault.NONE);
     int claims = cluster.seen(ApiKind.CLAIM).size();
     Consumer next = client.consumer(config("one"), this::see);
@@ -216,7 +219,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < count; i++) {
         long at = first.plus(i, ChronoUnit.MINUTES).toEpochMilli();
-        producer.send(to("one", 0, "v" + i).at(at));
+        producer.send(to("one", 0, "v" + i).withTimestamp(at));
         producer.flush();
       }
     }
@@ -348,7 +351,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.CLAIM && refused.compareAndSet(false, true)
-                ? Fault.refuseEach(ErrorCode.REJECTED)
+                ? Fault.rejectEach(ErrorCode.REJECTED)
                 : Fault.NONE);
     cluster.addPartitions("one", 1);
     try (MillraceClient sender = newClient();

@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.producer.MessageIds;
+import io.millrace.client.producer.StandardHeaders;
 import io.millrace.protocol.batch.RecordHeader;
 import java.util.ArrayList;
 import java.util.HashSet;

@@ -6,11 +6,14 @@ import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.DeliveryTimeoutException;
-import io.millrace.client.error.UnknownTopicException;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.DeliveryTimeoutException;
+import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -63,8 +66,8 @@ class ProducerFaultTest {
     return client.producer(new ProducerConfig().withLingerMillis(0).withBatchBytes(256));
   }
 
-  private List<CompletableFuture<Receipt>> send(Producer producer, int from, int count) {
-    List<CompletableFuture<Receipt>> sent = new ArrayList<>();
+  private List<CompletableFuture<RecordMetadata>> send(Producer producer, int from, int count) {
+    List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = from; i < from + count; i++) {
       sent.add(producer.send(to("t", 0, String.format("%03d", i) + "x".repeat(150))));
     }
@@ -83,7 +86,7 @@ class ProducerFaultTest {
     return numbers;
   }
 
-  private void assertStoredInOrder(List<CompletableFuture<Receipt>> sent, int count) {
+  private void assertStoredInOrder(List<CompletableFuture<RecordMetadata>> sent, int count) {
     for (int i = 0; i < sent.size(); i++) {
       assertThat(get(sent.get(i)).offset()).isEqualTo(i);
     }
@@ -109,7 +112,7 @@ class ProducerFaultTest {
       })
   void repeatableRefusalsKeepOrderAndSequence(ErrorCode code) {
     Producer producer = singleBatches();
-    onProduce(n -> n % 3 == 0 ? Fault.refuseEach(code) : Fault.NONE);
+    onProduce(n -> n % 3 == 0 ? Fault.rejectEach(code) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 20), 20);
   }
 
@@ -117,9 +120,9 @@ class ProducerFaultTest {
   void lostAnswersAreFoundAsDuplicates() {
     Producer producer = singleBatches();
     onProduce(n -> n % 4 == 1 ? new Fault.Drop(true) : Fault.NONE);
-    List<CompletableFuture<Receipt>> sent = send(producer, 0, 20);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 20);
     assertStoredInOrder(sent, 20);
-    assertThat(sent.stream().map(CompletableFuture::join)).anyMatch(Receipt::duplicate);
+    assertThat(sent.stream().map(CompletableFuture::join)).anyMatch(RecordMetadata::duplicate);
   }
 
   @Test
@@ -133,7 +136,7 @@ class ProducerFaultTest {
   @Test
   void throttledFirstBatchStaysFirst() {
     Producer producer = singleBatches();
-    onProduce(n -> n == 0 ? Fault.refuseEach(ErrorCode.THROTTLED) : Fault.NONE);
+    onProduce(n -> n == 0 ? Fault.rejectEach(ErrorCode.THROTTLED) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 10), 10);
   }
 
@@ -155,7 +158,7 @@ class ProducerFaultTest {
     onProduce(
         n ->
             n == 0
-                ? new Fault.RefuseEach(ErrorCode.THROTTLED.toInfo("slow down"), 400)
+                ? new Fault.RejectEach(ErrorCode.THROTTLED.toInfo("slow down"), 400)
                 : Fault.NONE);
     long start = System.nanoTime();
     get(send(producer, 1, 1).get(0));
@@ -176,7 +179,7 @@ class ProducerFaultTest {
                 .withRequestTimeoutMillis(150));
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? new Fault.Delay(400, false) : Fault.NONE);
-    List<CompletableFuture<Receipt>> sent = send(producer, 1, 20);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 1, 20);
     sent.forEach(Records::get);
     assertThat(stored()).isEqualTo(numbers(0, 21));
     assertThat(sent.get(0).join().duplicate()).isTrue();
@@ -209,7 +212,7 @@ class ProducerFaultTest {
   @Test
   void waitsForAnElectionWithoutLosingOrder() {
     Producer producer = singleBatches();
-    List<CompletableFuture<Receipt>> sent = new ArrayList<>(send(producer, 0, 5));
+    List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>(send(producer, 0, 5));
     cluster.moveLeader("t", 0, 0);
     sent.addAll(send(producer, 5, 10));
     await().during(300, TimeUnit.MILLISECONDS).until(() -> !sent.get(14).isDone());
@@ -220,7 +223,7 @@ class ProducerFaultTest {
   @Test
   void deadLeaderIsReplacedByTheNext() {
     Producer producer = singleBatches();
-    List<CompletableFuture<Receipt>> sent = new ArrayList<>(send(producer, 0, 5));
+    List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>(send(producer, 0, 5));
     sent.forEach(Records::get);
     cluster.broker(1).stop();
     sent.addAll(send(producer, 5, 10));
@@ -239,7 +242,7 @@ class ProducerFaultTest {
     long askedBefore = metadataAskedOfBroker1();
     cluster.script(
         (broker, kind, request) -> broker.id() == 1 ? new Fault.Silence(true) : Fault.NONE);
-    List<CompletableFuture<Receipt>> sent = send(producer, 1, 10);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 1, 10);
     await().until(() -> cluster.seen(ApiKind.PRODUCE).size() > 4);
     cluster.moveLeader("t", 0, 2);
     long start = System.nanoTime();
@@ -259,7 +262,7 @@ class ProducerFaultTest {
     Producer producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.hints(false);
-    cluster.cutOff(1);
+    cluster.isolate(1);
     cluster.moveLeader("t", 0, 2);
     long start = System.nanoTime();
     send(producer, 1, 10).forEach(Records::get);
@@ -277,7 +280,7 @@ class ProducerFaultTest {
   void certainlyNotStoredIsSaidWhenEveryAttemptWasRefused() {
     Producer producer =
         client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
-    onProduce(n -> Fault.refuseEach(ErrorCode.NOT_READY));
+    onProduce(n -> Fault.rejectEach(ErrorCode.NOT_READY));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure).isInstanceOf(DeliveryTimeoutException.class);
     assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
@@ -307,7 +310,7 @@ class ProducerFaultTest {
   void unknownIsSaidWhenAnAttemptMayHaveBeenProposed(ErrorCode code) {
     Producer producer =
         client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
-    onProduce(n -> Fault.refuseEach(n == 0 ? code : ErrorCode.NOT_READY));
+    onProduce(n -> Fault.rejectEach(n == 0 ? code : ErrorCode.NOT_READY));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
     assertThat(failure.outcome()).isEqualTo(Outcome.UNKNOWN);
@@ -328,8 +331,8 @@ class ProducerFaultTest {
   @Test
   void batchesAfterARefusedOneGoOnWithResume() {
     Producer producer = singleBatches();
-    onProduce(n -> n == 2 ? Fault.refuseEach(ErrorCode.INVALID_BATCH) : Fault.NONE);
-    List<CompletableFuture<Receipt>> sent = send(producer, 0, 10);
+    onProduce(n -> n == 2 ? Fault.rejectEach(ErrorCode.INVALID_BATCH) : Fault.NONE);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 10);
     for (int i = 0; i < 10; i++) {
       if (i == 2) {
         assertThat(failure(sent.get(i)).code()).isEqualTo(ErrorCode.INVALID_BATCH);
@@ -374,7 +377,7 @@ class ProducerFaultTest {
     onProduce(n -> n == 0 ? new Fault.Delay(1_500, true) : Fault.NONE);
     MillraceException unknown = failure(send(producer, 1, 1).get(0));
     assertThat(unknown.outcome()).isEqualTo(Outcome.UNKNOWN);
-    List<CompletableFuture<Receipt>> later = send(producer, 2, 5);
+    List<CompletableFuture<RecordMetadata>> later = send(producer, 2, 5);
     later.forEach(Records::get);
     await()
         .during(1_200, TimeUnit.MILLISECONDS)
@@ -410,9 +413,9 @@ class ProducerFaultTest {
                 .withBatchBytes(256));
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n < 5 ? new Fault.Delay(1_400, true) : Fault.NONE);
-    List<CompletableFuture<Receipt>> unknown = send(producer, 1, 5);
+    List<CompletableFuture<RecordMetadata>> unknown = send(producer, 1, 5);
     unknown.forEach(f -> assertThat(failure(f).outcome()).isEqualTo(Outcome.UNKNOWN));
-    List<CompletableFuture<Receipt>> later = send(producer, 6, 8);
+    List<CompletableFuture<RecordMetadata>> later = send(producer, 6, 8);
     later.forEach(Records::get);
     await()
         .during(1_200, TimeUnit.MILLISECONDS)
@@ -428,7 +431,7 @@ class ProducerFaultTest {
     Producer producer = singleBatches();
     send(producer, 0, 3).forEach(Records::get);
     cluster.forgetProducers("t", 0);
-    List<CompletableFuture<Receipt>> sent = send(producer, 3, 10);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 3, 10);
     sent.forEach(Records::get);
     assertThat(stored()).isEqualTo(numbers(0, 13));
     assertThat(resumed()).containsExactly(3);
@@ -452,7 +455,7 @@ class ProducerFaultTest {
   void fencedProducerTakesANewId() {
     Producer producer = singleBatches();
     get(send(producer, 0, 1).get(0));
-    onProduce(n -> n == 0 ? Fault.refuseEach(ErrorCode.PRODUCER_FENCED) : Fault.NONE);
+    onProduce(n -> n == 0 ? Fault.rejectEach(ErrorCode.PRODUCER_FENCED) : Fault.NONE);
     assertThat(failure(send(producer, 1, 1).get(0)).code()).isEqualTo(ErrorCode.PRODUCER_FENCED);
     get(send(producer, 2, 1).get(0));
     assertThat(cluster.seen(ApiKind.INIT_PRODUCER_ID)).hasSize(2);
@@ -467,7 +470,7 @@ class ProducerFaultTest {
         n ->
             switch (n) {
               case 0 -> new Fault.Drop(false);
-              case 1 -> Fault.refuseEach(ErrorCode.CORRUPT_BATCH);
+              case 1 -> Fault.rejectEach(ErrorCode.CORRUPT_BATCH);
               default -> Fault.NONE;
             });
     MillraceException failure = failure(send(producer, 1, 1).get(0));
@@ -479,7 +482,7 @@ class ProducerFaultTest {
   @Test
   void wholeRequestRefusedForGoodFailsItsBatches() {
     Producer producer = singleBatches();
-    onProduce(n -> n == 0 ? Fault.refuse(ErrorCode.UNSUPPORTED_VERSION) : Fault.NONE);
+    onProduce(n -> n == 0 ? Fault.reject(ErrorCode.UNSUPPORTED_VERSION) : Fault.NONE);
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION);
     get(send(producer, 1, 1).get(0));
@@ -512,7 +515,7 @@ class ProducerFaultTest {
   @Test
   void closeFlushes() {
     Producer producer = client.producer(new ProducerConfig().withLingerMillis(60_000));
-    List<CompletableFuture<Receipt>> sent = send(producer, 0, 10);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 10);
     producer.close();
     assertThat(sent).allMatch(CompletableFuture::isDone);
     assertStoredInOrder(sent, 10);
@@ -524,7 +527,7 @@ class ProducerFaultTest {
     Producer producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(n -> new Fault.Silence(true));
-    List<CompletableFuture<Receipt>> sent = send(producer, 1, 8);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 1, 8);
     await().until(() -> cluster.seen(ApiKind.PRODUCE).size() == 6);
     producer.close(100);
     for (int i = 0; i < 8; i++) {
@@ -539,7 +542,7 @@ class ProducerFaultTest {
   void closeWhileTheTopicIsUnknownFailsAsNotDone() {
     cluster.brokersDown();
     Producer producer = singleBatches();
-    List<CompletableFuture<Receipt>> sent = send(producer, 0, 3);
+    List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 3);
     producer.close(50);
     sent.forEach(
         f -> {
@@ -562,11 +565,11 @@ class ProducerFaultTest {
               && produce.getBatchesList().stream().anyMatch(b -> b.getPartition() == 1)) {
             return produce.getBatchesCount() == 1
                 ? new Fault.Silence(false)
-                : Fault.refuseEach(ErrorCode.NOT_READY);
+                : Fault.rejectEach(ErrorCode.NOT_READY);
           }
           return Fault.NONE;
         });
-    CompletableFuture<Receipt> stuck = producer.send(to("two", 1, "stuck"));
+    CompletableFuture<RecordMetadata> stuck = producer.send(to("two", 1, "stuck"));
     for (int i = 0; i < 10; i++) {
       get(producer.send(to("two", 0, "b")));
     }

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,7 +25,7 @@ public final class Records {
   }
 
   public static ProducerRecord to(String topic, int partition, String value) {
-    return ProducerRecord.of(topic, bytes(value)).toPartition(partition);
+    return ProducerRecord.of(topic, bytes(value)).withPartition(partition);
   }
 
   public static ProducerRecord keyed(String topic, String key, String value) {

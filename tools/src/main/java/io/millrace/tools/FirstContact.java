@@ -1,6 +1,6 @@
 package io.millrace.tools;
 
-import io.millrace.client.error.UnreachableException;
+import io.millrace.client.errors.UnreachableException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

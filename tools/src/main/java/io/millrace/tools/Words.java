@@ -1,6 +1,6 @@
 package io.millrace.tools;
 
-import io.millrace.client.FsyncPolicy;
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.common.Outcome;
 import java.util.Collection;
 import java.util.List;

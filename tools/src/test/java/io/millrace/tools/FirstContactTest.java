@@ -3,7 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.error.UnreachableException;
+import io.millrace.client.errors.UnreachableException;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
 import java.io.PrintStream;

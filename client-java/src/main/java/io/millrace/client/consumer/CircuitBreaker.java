@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
+import io.millrace.client.internal.util.Checks;
 
 /**
  * When a handler is left alone for a while because almost everything fails: then what it depends on

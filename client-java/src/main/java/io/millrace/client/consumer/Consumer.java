@@ -1,8 +1,8 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -26,8 +26,8 @@ import java.util.Set;
  *
  * <p>Errors: brokers, leaders and coordinators that are down or move are waited for, while work on
  * what is held goes on; {@link #health} says why nothing arrives. poll throws what needs a
- * decision: with OnLost FAIL {@link io.millrace.client.error.RecordsLostException}, {@link
- * io.millrace.client.error.UnreadableBatchException}; a {@link #seek} ends it.
+ * decision: with OnLost FAIL {@link io.millrace.client.errors.RecordsLostException}, {@link
+ * io.millrace.client.errors.UnreadableBatchException}; a {@link #seek} ends it.
  */
 public interface Consumer extends AutoCloseable {
 

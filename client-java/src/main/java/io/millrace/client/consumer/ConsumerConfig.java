@@ -1,9 +1,9 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.error.InvalidArgumentException;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.internal.util.Checks;
 import java.util.List;
 
 /**

@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.StandardHeaders;
+import io.millrace.client.producer.StandardHeaders;
 import io.millrace.protocol.batch.RecordHeader;
 import java.io.PrintWriter;
 import java.io.StringWriter;

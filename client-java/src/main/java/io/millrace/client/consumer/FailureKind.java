@@ -1,8 +1,8 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.error.PermanentFailureException;
-import io.millrace.client.error.PostponedException;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.PostponedException;
+import io.millrace.client.errors.RetryableFailureException;
 
 /** What a handler's failure says about trying the same record again. */
 public enum FailureKind {

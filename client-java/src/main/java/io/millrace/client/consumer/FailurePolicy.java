@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
+import io.millrace.client.internal.util.Checks;
 import java.util.List;
 import java.util.function.Function;
 

@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
+import io.millrace.client.internal.util.Checks;
 
 /**
  * Times of a member of a group.

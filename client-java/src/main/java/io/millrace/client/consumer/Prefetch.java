@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
+import io.millrace.client.internal.util.Checks;
 
 /**
  * How much a consumer holds at once.

@@ -18,11 +18,11 @@ import java.util.Map;
  *
  * <p>Errors: brokers that are down, moving or not ready are retried quietly; {@link #health} says
  * why nothing arrives. {@code poll} throws what needs a decision, again on each call until the
- * partition is sought or unassigned: {@link io.millrace.client.error.RecordsLostException}, {@link
- * io.millrace.client.error.LogTruncatedException}, {@link
- * io.millrace.client.error.OffsetOutOfRangeException}, {@link
- * io.millrace.client.error.UnreadableBatchException}, {@link
- * io.millrace.client.error.UnknownTopicException}. Records of other partitions are not lost by it.
+ * partition is sought or unassigned: {@link io.millrace.client.errors.RecordsLostException}, {@link
+ * io.millrace.client.errors.LogTruncatedException}, {@link
+ * io.millrace.client.errors.OffsetOutOfRangeException}, {@link
+ * io.millrace.client.errors.UnreadableBatchException}, {@link
+ * io.millrace.client.errors.UnknownTopicException}. Records of other partitions are not lost by it.
  */
 public interface Reader extends AutoCloseable {
 

@@ -1,8 +1,8 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.util.Checks;
 
 /**
  * Settings of a {@link Reader}.

@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
+import io.millrace.client.internal.util.Checks;
 
 /**
  * How often a handler is called again for a record that failed, or poll returns it again, before

@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.Checks;
-import io.millrace.client.Serde;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.serialization.Serde;
 
 /**
  * Handles keys and values as objects.
@@ -22,6 +22,6 @@ public interface TypedHandler<K, V> {
     Checks.notNull("values", values);
     Checks.notNull("handler", handler);
     return record ->
-        handler.handle(keys.decode(record.key()), values.decode(record.value()), record);
+        handler.handle(keys.deserialize(record.key()), values.deserialize(record.value()), record);
   }
 }

@@ -6,11 +6,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
 import io.millrace.client.Records;
-import io.millrace.client.error.RetryableFailureException;
+import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.fake.FakeCluster;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -213,7 +213,7 @@ class ConsumerProperties {
           int number = next.merge(key, 1, Integer::sum);
           producer.send(
               Records.keyed(topic, "k" + key, Integer.toString(number))
-                  .toPartition(key % PARTITIONS));
+                  .withPartition(key % PARTITIONS));
         }
         producer.flush();
       }

@@ -8,11 +8,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ConsumerFixture;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.error.InvalidArgumentException;
+import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimRequest;
@@ -309,11 +309,11 @@ class ConsumerTest extends ConsumerFixture {
         (broker, kind, request) -> {
           if (request instanceof ClaimRequest claim
               && claim.getContext().getDeadlineMillis() < neededMillis) {
-            return Fault.refuseEach(ErrorCode.REQUEST_TIMEOUT);
+            return Fault.rejectEach(ErrorCode.REQUEST_TIMEOUT);
           }
           return request instanceof CommitRequest commit
                   && commit.getContext().getDeadlineMillis() < neededMillis
-              ? Fault.refuse(ErrorCode.REQUEST_TIMEOUT)
+              ? Fault.reject(ErrorCode.REQUEST_TIMEOUT)
               : Fault.NONE;
         });
     Consumer consumer = client.consumer(config("one"), this::see);

@@ -11,22 +11,22 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
 import io.millrace.client.Records;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.error.LogTruncatedException;
-import io.millrace.client.error.OffsetOutOfRangeException;
-import io.millrace.client.error.RecordsLostException;
-import io.millrace.client.error.UnknownTopicException;
-import io.millrace.client.error.UnreadableBatchException;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.errors.LogTruncatedException;
+import io.millrace.client.errors.OffsetOutOfRangeException;
+import io.millrace.client.errors.RecordsLostException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.Compression;
@@ -72,7 +72,7 @@ class ReaderTest {
     try (Producer producer =
         client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
       for (int i = from; i < from + count; i++) {
-        producer.send(to("t", partition, "v" + i).at(1_000 + i));
+        producer.send(to("t", partition, "v" + i).withTimestamp(1_000 + i));
         if ((i - from + 1) % recordsPerBatch == 0) {
           producer.flush();
         }
@@ -353,7 +353,7 @@ class ReaderTest {
     int[] count = {0};
     cluster.script(
         (broker, kind, request) ->
-            kind == ApiKind.FETCH && count[0]++ % 2 == 0 ? Fault.refuseEach(code) : Fault.NONE);
+            kind == ApiKind.FETCH && count[0]++ % 2 == 0 ? Fault.rejectEach(code) : Fault.NONE);
     Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
     assertThat(values(read(reader, 50))).isEqualTo(numbers(0, 50));
   }
@@ -365,7 +365,7 @@ class ReaderTest {
   void refusalsThatNeverPassAreThrown(ErrorCode code) {
     produce(0, 0, 1, 1);
     cluster.script(
-        (broker, kind, request) -> kind == ApiKind.FETCH ? Fault.refuse(code) : Fault.NONE);
+        (broker, kind, request) -> kind == ApiKind.FETCH ? Fault.reject(code) : Fault.NONE);
     Reader reader = reader(new ReaderConfig());
     assertThat(pollFailure(reader, MillraceException.class).code()).isEqualTo(code);
     cluster.script((broker, kind, request) -> Fault.NONE);
@@ -513,12 +513,12 @@ class ReaderTest {
     // What had been fetched ahead is handed over first.
     long position = 10 + before.size();
     assertThat(lost.position()).isEqualTo(position);
-    assertThat(lost.logStart()).isEqualTo(60);
+    assertThat(lost.logStartOffset()).isEqualTo(60);
     assertThat(lost.recordsLost()).isEqualTo(60 - position);
     assertThat(lost.partition()).isEqualTo(T0);
     assertThatThrownBy(() -> reader.poll(10)).isSameAs(lost);
     assertThat(reader.health()).contains("stopped").contains((60 - position) + " records");
-    reader.seek(T0, lost.logStart());
+    reader.seek(T0, lost.logStartOffset());
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));
   }
 
@@ -540,7 +540,7 @@ class ReaderTest {
     reader.seek(T0, 1_000);
     OffsetOutOfRangeException failure = pollFailure(reader, OffsetOutOfRangeException.class);
     assertThat(failure.position()).isEqualTo(1_000);
-    assertThat(failure.end()).isEqualTo(10);
+    assertThat(failure.highWatermark()).isEqualTo(10);
     reader.seek(T0, 9);
     assertThat(values(read(reader, 1))).containsExactly("v9");
   }

@@ -23,7 +23,7 @@ import java.util.TreeSet;
 final class FakeClaims {
 
   /** What a partition keeps of a group. */
-  static final class Kept {
+  static final class GroupState {
     long fence;
     String holder = "";
     boolean held;
@@ -33,29 +33,31 @@ final class FakeClaims {
   }
 
   private final FakeCluster cluster;
-  private final Map<String, Map<FakeGroups.PartId, Kept>> kept = new HashMap<>();
+  private final Map<String, Map<FakeGroups.PartId, GroupState>> groupState = new HashMap<>();
 
   FakeClaims(FakeCluster cluster) {
     this.cluster = cluster;
   }
 
-  Kept kept(String group, ByteString topicId, int partition) {
-    return kept.computeIfAbsent(group, g -> new HashMap<>())
-        .computeIfAbsent(new FakeGroups.PartId(topicId, partition), p -> new Kept());
+  GroupState groupState(String group, ByteString topicId, int partition) {
+    return groupState
+        .computeIfAbsent(group, g -> new HashMap<>())
+        .computeIfAbsent(new FakeGroups.PartId(topicId, partition), p -> new GroupState());
   }
 
   ClaimResponse claim(FakeBroker broker, ClaimRequest request) {
     ClaimResponse.Builder response = ClaimResponse.newBuilder().setContext(cluster.context());
-    for (ClaimPartition asked : request.getPartitionsList()) {
+    for (ClaimPartition requested : request.getPartitionsList()) {
       ClaimResult.Builder result =
           ClaimResult.newBuilder()
-              .setTopicId(asked.getTopicId())
-              .setPartition(asked.getPartition());
-      FakePartition p = cluster.find(asked.getTopicId(), asked.getPartition());
-      Kept of = kept(request.getGroup(), asked.getTopicId(), asked.getPartition());
+              .setTopicId(requested.getTopicId())
+              .setPartition(requested.getPartition());
+      FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
+      GroupState of =
+          groupState(request.getGroup(), requested.getTopicId(), requested.getPartition());
       boolean taken =
-          asked.getEpoch() > of.fence
-              || asked.getEpoch() == of.fence && of.holder.equals(request.getMember());
+          requested.getEpoch() > of.fence
+              || requested.getEpoch() == of.fence && of.holder.equals(request.getMember());
       if (p == null) {
         result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
       } else if (p.leader != broker.id) {
@@ -65,23 +67,23 @@ final class FakeClaims {
             .setError(ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence))
             .setFenceEpoch(of.fence);
       } else {
-        of.fence = asked.getEpoch();
+        of.fence = requested.getEpoch();
         of.holder = request.getMember();
         of.held = true;
         if (of.offset < 0) {
           of.offset =
-              asked.getStart() == StartPolicy.START_LATEST
+              requested.getStart() == StartPolicy.START_LATEST
                   ? p.end
-                  : asked.getStart() == StartPolicy.START_OFFSET
-                      ? asked.getStartOffset()
-                      : p.logStart;
+                  : requested.getStart() == StartPolicy.START_OFFSET
+                      ? requested.getStartOffset()
+                      : p.logStartOffset;
           result.setStarted(true);
         }
         result
             .setOffset(of.offset)
-            .setLogStart(p.logStart)
+            .setLogStart(p.logStartOffset)
             .setCommittedEnd(p.end)
-            .setRecordsLost(missing(of, 0, p.logStart))
+            .setRecordsLost(missing(of, 0, p.logStartOffset))
             .setFenceEpoch(of.fence)
             .setHolder(of.holder);
         ranges(of).forEach(result::addProcessed);
@@ -91,19 +93,19 @@ final class FakeClaims {
     return response.build();
   }
 
-  ClaimResponse refuseEach(ClaimRequest request, ErrorInfo error) {
+  ClaimResponse rejectEach(ClaimRequest request, ErrorInfo error) {
     ClaimResponse.Builder response = ClaimResponse.newBuilder().setContext(cluster.context());
-    for (ClaimPartition asked : request.getPartitionsList()) {
+    for (ClaimPartition requested : request.getPartitionsList()) {
       response.addResults(
           ClaimResult.newBuilder()
-              .setTopicId(asked.getTopicId())
-              .setPartition(asked.getPartition())
+              .setTopicId(requested.getTopicId())
+              .setPartition(requested.getPartition())
               .setError(error));
     }
     return response.build();
   }
 
-  private static List<OffsetRange> ranges(Kept of) {
+  private static List<OffsetRange> ranges(GroupState of) {
     List<OffsetRange> ranges = new ArrayList<>();
     long first = -1;
     long next = -1;
@@ -124,25 +126,26 @@ final class FakeClaims {
 
   CommitResponse commit(FakeBroker broker, CommitRequest request) {
     CommitResponse.Builder response = CommitResponse.newBuilder().setContext(cluster.context());
-    for (CommitPartition asked : request.getPartitionsList()) {
+    for (CommitPartition requested : request.getPartitionsList()) {
       CommitResult.Builder result =
           CommitResult.newBuilder()
-              .setTopicId(asked.getTopicId())
-              .setPartition(asked.getPartition());
-      FakePartition p = cluster.find(asked.getTopicId(), asked.getPartition());
-      Kept of = kept(request.getGroup(), asked.getTopicId(), asked.getPartition());
+              .setTopicId(requested.getTopicId())
+              .setPartition(requested.getPartition());
+      FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
+      GroupState of =
+          groupState(request.getGroup(), requested.getTopicId(), requested.getPartition());
       if (p == null) {
         result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
       } else if (p.leader != broker.id) {
         result.setError(cluster.notLeader(p));
-      } else if (asked.getClaimEpoch() < of.fence) {
+      } else if (requested.getClaimEpoch() < of.fence) {
         result.setError(ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence));
-      } else if (asked.getClaimEpoch() > of.fence || !of.held) {
+      } else if (requested.getClaimEpoch() > of.fence || !of.held) {
         result.setError(ErrorCode.NOT_CLAIMED.toInfo("not claimed"));
-      } else if (asked.getOffset() > p.end) {
+      } else if (requested.getOffset() > p.end) {
         result.setError(ErrorCode.OFFSET_OUT_OF_RANGE.toInfo("beyond the end"));
       } else {
-        store(of, asked);
+        store(of, requested);
         result.setOffset(of.offset).setFenceEpoch(of.fence).setHolder(of.holder);
       }
       response.addResults(result);
@@ -150,7 +153,7 @@ final class FakeClaims {
     return response.build();
   }
 
-  private static void store(Kept of, CommitPartition commit) {
+  private static void store(GroupState of, CommitPartition commit) {
     if (commit.getRewind()) {
       of.processed.clear();
       of.offset = commit.getOffset();
@@ -170,7 +173,7 @@ final class FakeClaims {
   }
 
   /** How many offsets from the first to before the end are not processed. */
-  static long missing(Kept of, long first, long end) {
+  static long missing(GroupState of, long first, long end) {
     long from = Math.max(first, of.offset);
     return from >= end ? 0 : end - from - of.processed.subSet(from, end).size();
   }
@@ -180,7 +183,7 @@ final class FakeClaims {
     if (group.isEmpty()) {
       return null;
     }
-    Kept of = kept(group, topicId, partition);
+    GroupState of = groupState(group, topicId, partition);
     if (claimEpoch < of.fence) {
       return ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence);
     }

@@ -60,7 +60,7 @@ public final class FakeCluster implements AutoCloseable {
   volatile Script script = (broker, kind, request) -> Fault.NONE;
   private volatile boolean hints = true;
   volatile String clusterId = "fake";
-  volatile int cutOff;
+  volatile int isolated;
 
   public FakeCluster(int count) {
     for (int id = 1; id <= count; id++) {
@@ -90,8 +90,8 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   /** This broker answers, and does not know of any leader: the others do not reach it. */
-  public void cutOff(int brokerId) {
-    cutOff = brokerId;
+  public void isolate(int brokerId) {
+    isolated = brokerId;
   }
 
   public void clusterId(String id) {
@@ -197,29 +197,30 @@ public final class FakeCluster implements AutoCloseable {
     if (!topics.containsKey(topic)) {
       return -1;
     }
-    return claims.kept(group, partition(topic, partition).topicId, partition).offset;
+    return claims.groupState(group, partition(topic, partition).topicId, partition).offset;
   }
 
   /** Offsets above it that are processed. */
   public synchronized List<Long> processedAbove(String group, String topic, int partition) {
     return List.copyOf(
-        claims.kept(group, partition(topic, partition).topicId, partition).processed);
+        claims.groupState(group, partition(topic, partition).topicId, partition).processed);
   }
 
   /** Whether a member holds the partition's claim. */
   public synchronized boolean isHeld(String group, String topic, int partition) {
-    return claims.kept(group, partition(topic, partition).topicId, partition).held;
+    return claims.groupState(group, partition(topic, partition).topicId, partition).held;
   }
 
   /** As a newer claim would. */
   public synchronized void fence(String group, String topic, int partition, long epoch) {
-    FakeClaims.Kept kept = claims.kept(group, partition(topic, partition).topicId, partition);
-    kept.fence = epoch;
-    kept.holder = "somebody";
+    FakeClaims.GroupState groupState =
+        claims.groupState(group, partition(topic, partition).topicId, partition);
+    groupState.fence = epoch;
+    groupState.holder = "somebody";
   }
 
   public synchronized long claimEpoch(String group, String topic, int partition) {
-    return claims.kept(group, partition(topic, partition).topicId, partition).fence;
+    return claims.groupState(group, partition(topic, partition).topicId, partition).fence;
   }
 
   public synchronized List<String> members(String group) {
@@ -238,7 +239,7 @@ public final class FakeCluster implements AutoCloseable {
   /** Retention: everything below is gone. */
   public synchronized void deleteBelow(String topic, int partition, long offset) {
     FakePartition p = partition(topic, partition);
-    p.logStart = offset;
+    p.logStartOffset = offset;
     p.batches.removeIf(b -> FakePartition.nextOffset(b) <= offset);
   }
 
@@ -274,7 +275,7 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   /** As a new leader of the same partitions. */
-  public synchronized void forgetClosedLanes(String topic) {
+  public synchronized void resetProducerState(String topic) {
     topics.get(topic).forEach(p -> p.producers.newLeader());
   }
 
@@ -318,15 +319,15 @@ public final class FakeCluster implements AutoCloseable {
     return error.build();
   }
 
-  void refuse(Channel channel, ApiKind kind, int correlation, Fault.Refuse refuse) {
+  void reject(Channel channel, ApiKind kind, int correlation, Fault.Reject reject) {
     channel.writeAndFlush(
         Frames.errorResponse(
             channel.alloc(),
             kind.code(),
             correlation,
             ResponseContext.newBuilder()
-                .setError(refuse.error())
-                .setThrottleMillis(refuse.throttleMillis())
+                .setError(reject.error())
+                .setThrottleMillis(reject.throttleMillis())
                 .build()));
   }
 

@@ -33,22 +33,22 @@ final class FakeFetches {
         System.nanoTime() + request.getMaxWaitMillis() * 1_000_000L);
   }
 
-  void refuseEach(Channel channel, int correlation, FetchRequest request, ErrorInfo error) {
+  void rejectEach(Channel channel, int correlation, FetchRequest request, ErrorInfo error) {
     FetchResponse.Builder response = FetchResponse.newBuilder().setContext(cluster.context());
     request.getPartitionsList().forEach(p -> response.addResults(result(p).setError(error)));
     cluster.send(channel, ApiKind.FETCH, correlation, response.build(), null);
   }
 
-  private static long own(FetchPartition asked) {
-    return asked.getPrefetchRecords() == 0
+  private static long own(FetchPartition requested) {
+    return requested.getPrefetchRecords() == 0
         ? Long.MAX_VALUE
-        : asked.getPrefetchRecords() - asked.getInFlightRecords();
+        : requested.getPrefetchRecords() - requested.getInFlightRecords();
   }
 
-  private static FetchResult.Builder result(FetchPartition asked) {
+  private static FetchResult.Builder result(FetchPartition requested) {
     return FetchResult.newBuilder()
-        .setTopicId(asked.getTopicId())
-        .setPartition(asked.getPartition());
+        .setTopicId(requested.getTopicId())
+        .setPartition(requested.getPartition());
   }
 
   private void look(
@@ -67,22 +67,25 @@ final class FakeFetches {
     int bytes = 0;
     List<ByteBuffer> payload = new ArrayList<>();
     FetchResponse.Builder response = FetchResponse.newBuilder().setContext(cluster.context());
-    List<Long> kept = deliverUpTo(request);
-    for (FetchPartition asked : request.getPartitionsList()) {
+    List<Long> groupState = deliverUpTo(request);
+    for (FetchPartition requested : request.getPartitionsList()) {
       FetchResult.Builder result =
-          result(asked).setDeliverUpTo(kept.get(response.getResultsCount()));
-      FakePartition p = cluster.find(asked.getTopicId(), asked.getPartition());
+          result(requested).setDeliverUpTo(groupState.get(response.getResultsCount()));
+      FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
       ErrorInfo refusal =
           cluster.claims.refusal(
-              request.getGroup(), asked.getTopicId(), asked.getPartition(), asked.getClaimEpoch());
+              request.getGroup(),
+              requested.getTopicId(),
+              requested.getPartition(),
+              requested.getClaimEpoch());
       if (refusal != null && p != null && p.leader == broker.id) {
         result.setError(refusal);
         error = true;
-      } else if (!check(broker, p, request.getGroup(), asked, result)) {
+      } else if (!check(broker, p, request.getGroup(), requested, result)) {
         error = true;
-      } else if (hadCredit && credit > 0 && own(asked) > 0) {
-        long allowedHere = Math.min(credit, own(asked));
-        long position = asked.getPosition();
+      } else if (hadCredit && credit > 0 && own(requested) > 0) {
+        long allowedHere = Math.min(credit, own(requested));
+        long position = requested.getPosition();
         long at = position;
         int size = 0;
         for (int i = p.indexOf(position);
@@ -146,9 +149,10 @@ final class FakeFetches {
     return counts;
   }
 
-  private static long mayHold(FetchPartition asked, long allowed) {
-    long cap = asked.getPrefetchRecords() == 0 ? Long.MAX_VALUE : asked.getPrefetchRecords();
-    return Math.max(0, Math.min(Math.min(allowed, cap), asked.getInFlightRecords()));
+  private static long mayHold(FetchPartition requested, long allowed) {
+    long cap =
+        requested.getPrefetchRecords() == 0 ? Long.MAX_VALUE : requested.getPrefetchRecords();
+    return Math.max(0, Math.min(Math.min(allowed, cap), requested.getInFlightRecords()));
   }
 
   /** False when the result is an error. */
@@ -156,7 +160,7 @@ final class FakeFetches {
       FakeBroker broker,
       FakePartition p,
       String group,
-      FetchPartition asked,
+      FetchPartition requested,
       FetchResult.Builder result) {
     if (p == null) {
       result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
@@ -168,22 +172,25 @@ final class FakeFetches {
     }
     result
         .setTerm(p.term)
-        .setLogStart(p.logStart)
+        .setLogStart(p.logStartOffset)
         .setCommittedEnd(p.end)
         .setReadableEnd(p.visibleEnd());
-    long position = asked.getPosition();
-    if (position < p.logStart) {
+    long position = requested.getPosition();
+    if (position < p.logStartOffset) {
       result
           .setError(ErrorCode.OFFSET_OUT_OF_RANGE.toInfo("below the log start"))
           .setRecordsLost(
               group.isEmpty()
-                  ? p.logStart - position
+                  ? p.logStartOffset - position
                   : FakeClaims.missing(
-                      cluster.claims.kept(group, p.topicId, p.partition), position, p.logStart));
+                      cluster.claims.groupState(group, p.topicId, p.partition),
+                      position,
+                      p.logStartOffset));
       return false;
     }
     if (position > p.end) {
-      boolean readBefore = asked.getLastFetchedTerm() > 0 && asked.getLastFetchedTerm() < p.term;
+      boolean readBefore =
+          requested.getLastFetchedTerm() > 0 && requested.getLastFetchedTerm() < p.term;
       if (readBefore) {
         result
             .setError(ErrorCode.LOG_TRUNCATED.toInfo("the tail is gone"))

@@ -90,7 +90,7 @@ final class FakeGroups {
     if (request.getKind() == HeartbeatKind.HEARTBEAT_LEAVE) {
       group.members.remove(request.getMember());
       rebalance(group);
-      answer(channel, correlation, GroupHeartbeatResponse.newBuilder());
+      respond(channel, correlation, GroupHeartbeatResponse.newBuilder());
       return;
     }
     if (member == null && request.getKind() != HeartbeatKind.HEARTBEAT_JOIN) {
@@ -113,11 +113,11 @@ final class FakeGroups {
     if (request.getRevision() != 0 && request.getRevision() == revision(group, request)) {
       member.offered.clear();
     }
-    for (RefusedClaim refused : request.getRefusedList()) {
-      PartId id = new PartId(refused.getTopicId(), refused.getPartition());
+    for (RefusedClaim rejected : request.getRefusedList()) {
+      PartId id = new PartId(rejected.getTopicId(), rejected.getPartition());
       Target target = group.targets.get(id);
-      if (target != null && target.epoch() <= refused.getFenceEpoch()) {
-        epoch = Math.max(epoch, refused.getFenceEpoch());
+      if (target != null && target.epoch() <= rejected.getFenceEpoch()) {
+        epoch = Math.max(epoch, rejected.getFenceEpoch());
         group.targets.put(id, new Target(target.member(), ++epoch, target.topic()));
       }
     }
@@ -179,7 +179,7 @@ final class FakeGroups {
     for (AssignedPartition a : response.getAssignedList()) {
       member.offered.put(new PartId(a.getTopicId(), a.getPartition()), a.getClaimEpoch());
     }
-    answer(channel, correlation, response);
+    respond(channel, correlation, response);
   }
 
   private void assigned(Group group, String member, GroupHeartbeatResponse.Builder response) {
@@ -261,7 +261,7 @@ final class FakeGroups {
     return topic.matches(pattern.replace(".", "\\.").replace("*", ".*").replace("?", "."));
   }
 
-  private void answer(Channel channel, int correlation, GroupHeartbeatResponse.Builder response) {
+  private void respond(Channel channel, int correlation, GroupHeartbeatResponse.Builder response) {
     cluster.send(
         channel,
         ApiKind.GROUP_HEARTBEAT,
@@ -271,6 +271,6 @@ final class FakeGroups {
   }
 
   private void fail(Channel channel, int correlation, ErrorInfo error) {
-    cluster.refuse(channel, ApiKind.GROUP_HEARTBEAT, correlation, new Fault.Refuse(error, 0));
+    cluster.reject(channel, ApiKind.GROUP_HEARTBEAT, correlation, new Fault.Reject(error, 0));
   }
 }

@@ -25,7 +25,7 @@ public final class FakePartition {
   final List<ByteBuffer> batches = new ArrayList<>();
   int leader;
   long term = 1;
-  long logStart;
+  long logStartOffset;
   long end;
 
   /** The partition pretends to end here; records above are not readable yet. */
@@ -49,7 +49,7 @@ public final class FakePartition {
               BatchValidator.Limits.at(System.currentTimeMillis()));
     } catch (InvalidBatchException e) {
       if (batch.remaining() >= BatchHeader.SIZE) {
-        producers.refused(BatchHeader.read(batch, batch.position()));
+        producers.rejected(BatchHeader.read(batch, batch.position()));
       }
       return error(e.code().toInfo(e.getMessage()));
     }
@@ -61,7 +61,7 @@ public final class FakePartition {
       return result(decision.duplicate().baseOffset(), true);
     }
     if (decision.refusal() != null) {
-      producers.refused(header);
+      producers.rejected(header);
       return error(decision.refusal().toInfo(""));
     }
     ByteBuffer stored = ByteBuffer.allocate(batch.remaining());
@@ -74,8 +74,8 @@ public final class FakePartition {
     return result(base, false);
   }
 
-  void refused(ByteBuffer batch) {
-    producers.refused(BatchHeader.read(batch, batch.position()));
+  void rejected(ByteBuffer batch) {
+    producers.rejected(BatchHeader.read(batch, batch.position()));
   }
 
   static ProduceResult error(ErrorInfo error) {

@@ -16,7 +16,7 @@ final class FakeProducers {
   record Decision(Stored duplicate, ErrorCode refusal) {
     static final Decision ACCEPT = new Decision(null, null);
 
-    static Decision refuse(ErrorCode code) {
+    static Decision reject(ErrorCode code) {
       return new Decision(null, code);
     }
   }
@@ -34,7 +34,7 @@ final class FakeProducers {
   Decision decide(BatchHeader batch, boolean resume) {
     Producer producer = producers.get(batch.producerId());
     if (producer != null && batch.producerEpoch() < producer.epoch) {
-      return Decision.refuse(ErrorCode.PRODUCER_FENCED);
+      return Decision.reject(ErrorCode.PRODUCER_FENCED);
     }
     int first = batch.baseSequence();
     if (producer != null && producer.epoch == batch.producerEpoch()) {
@@ -46,21 +46,21 @@ final class FakeProducers {
     }
     Integer closed = closedAt.get(batch.producerId());
     if (!resume && closed != null && first > closed) {
-      return Decision.refuse(ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      return Decision.reject(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     }
     if (producer == null || producer.window.isEmpty()) {
-      return first == 0 || resume ? Decision.ACCEPT : Decision.refuse(ErrorCode.UNKNOWN_PRODUCER);
+      return first == 0 || resume ? Decision.ACCEPT : Decision.reject(ErrorCode.UNKNOWN_PRODUCER);
     }
     int expected = producer.window.peekLast().lastSequence() + 1;
     if (first == expected || first > expected && resume) {
       return Decision.ACCEPT;
     }
-    return Decision.refuse(
+    return Decision.reject(
         first > expected ? ErrorCode.OUT_OF_ORDER_SEQUENCE : ErrorCode.SEQUENCE_BELOW_WINDOW);
   }
 
   /** Closes the lane until the sequence is retried. */
-  void refused(BatchHeader batch) {
+  void rejected(BatchHeader batch) {
     Producer producer = producers.get(batch.producerId());
     if (producer != null
         && !producer.window.isEmpty()

@@ -70,12 +70,12 @@ final class FakeRequests {
     Runnable apply = () -> apply(broker, channel, kind, correlation, request, payload, null);
     if (fault instanceof Fault.None) {
       apply.run();
-    } else if (fault instanceof Fault.Refuse refuse) {
-      cluster.refuse(channel, kind, correlation, refuse);
-    } else if (fault instanceof Fault.RefuseEach each) {
-      refuseEach(channel, kind, correlation, request, payload, each);
-    } else if (fault instanceof Fault.ApplyAndSay say) {
-      apply(broker, channel, kind, correlation, request, payload, say.error());
+    } else if (fault instanceof Fault.Reject reject) {
+      cluster.reject(channel, kind, correlation, reject);
+    } else if (fault instanceof Fault.RejectEach each) {
+      rejectEach(channel, kind, correlation, request, payload, each);
+    } else if (fault instanceof Fault.ApplyThenFail injected) {
+      apply(broker, channel, kind, correlation, request, payload, injected.error());
     } else if (fault instanceof Fault.Drop drop) {
       if (drop.afterApply()) {
         apply(broker, null, kind, correlation, request, payload, null);
@@ -114,7 +114,7 @@ final class FakeRequests {
       int correlation,
       Message request,
       ByteBuffer payload,
-      ErrorInfo say) {
+      ErrorInfo injected) {
     switch (kind) {
       case METADATA ->
           cluster.send(
@@ -124,7 +124,7 @@ final class FakeRequests {
               channel,
               kind,
               correlation,
-              produce(broker, (ProduceRequest) request, payload, say),
+              produce(broker, (ProduceRequest) request, payload, injected),
               null);
       case GROUP_HEARTBEAT ->
           cluster.groups.heartbeat(broker, channel, correlation, (GroupHeartbeatRequest) request);
@@ -191,13 +191,13 @@ final class FakeRequests {
         .build();
   }
 
-  private MetadataResponse metadata(FakeBroker asked, MetadataRequest request) {
+  private MetadataResponse metadata(FakeBroker requested, MetadataRequest request) {
     MetadataResponse.Builder response =
         MetadataResponse.newBuilder()
             .setContext(cluster.context())
             .setClusterId(cluster.clusterId)
             .setMetadataLeader(cluster.groups.coordinator)
-            .setAnsweringBroker(asked.id);
+            .setAnsweringBroker(requested.id);
     for (FakeBroker broker : cluster.brokers.values()) {
       response.addBrokers(
           BrokerInfo.newBuilder()
@@ -211,16 +211,16 @@ final class FakeRequests {
           request.getTopicsCount() == 0
               ? List.copyOf(cluster.topics.keySet())
               : request.getTopicsList();
-      names.forEach(name -> response.addTopics(topicInfo(name, asked.id == cluster.cutOff)));
+      names.forEach(name -> response.addTopics(topicInfo(name, requested.id == cluster.isolated)));
     }
     return response.build();
   }
 
-  private TopicInfo topicInfo(String name, boolean cutOff) {
+  private TopicInfo topicInfo(String name, boolean isolated) {
     List<FakePartition> partitions = cluster.topics.get(name);
     TopicInfo.Builder info = TopicInfo.newBuilder().setName(name);
     if (partitions == null) {
-      ErrorCode code = cutOff ? ErrorCode.NOT_READY : ErrorCode.UNKNOWN_TOPIC;
+      ErrorCode code = isolated ? ErrorCode.NOT_READY : ErrorCode.UNKNOWN_TOPIC;
       return info.setError(code.toInfo("no topic " + name)).build();
     }
     info.setId(partitions.get(0).topicId)
@@ -233,7 +233,7 @@ final class FakeRequests {
       info.addPartitions(
           PartitionInfo.newBuilder()
               .setPartition(p.partition)
-              .setLeader(cutOff ? 0 : p.leader)
+              .setLeader(isolated ? 0 : p.leader)
               .setTerm(p.term));
     }
     return info.build();
@@ -241,11 +241,11 @@ final class FakeRequests {
 
   private void create(Channel channel, int correlation, CreateTopicRequest request) {
     if (cluster.topics.containsKey(request.getName())) {
-      cluster.refuse(
+      cluster.reject(
           channel,
           ApiKind.CREATE_TOPIC,
           correlation,
-          new Fault.Refuse(ErrorCode.TOPIC_EXISTS.toInfo("there is " + request.getName()), 0));
+          new Fault.Reject(ErrorCode.TOPIC_EXISTS.toInfo("there is " + request.getName()), 0));
       return;
     }
     cluster.createTopic(request.getName(), Math.max(1, request.getSettings().getPartitions()));
@@ -261,7 +261,7 @@ final class FakeRequests {
   }
 
   private ProduceResponse produce(
-      FakeBroker broker, ProduceRequest request, ByteBuffer payload, ErrorInfo say) {
+      FakeBroker broker, ProduceRequest request, ByteBuffer payload, ErrorInfo injected) {
     ProduceResponse.Builder response = ProduceResponse.newBuilder().setContext(cluster.context());
     int at = 0;
     for (ProduceBatch batch : request.getBatchesList()) {
@@ -276,7 +276,7 @@ final class FakeRequests {
       } else {
         result = p.produce(bytes, batch.getResume(), batch.getCrc());
       }
-      response.addResults(say == null ? result : FakePartition.error(say));
+      response.addResults(injected == null ? result : FakePartition.error(injected));
     }
     return response.build();
   }
@@ -284,12 +284,12 @@ final class FakeRequests {
   private ListOffsetsResponse listOffsets(FakeBroker broker, ListOffsetsRequest request) {
     ListOffsetsResponse.Builder response =
         ListOffsetsResponse.newBuilder().setContext(cluster.context());
-    for (ListOffsetsPartition asked : request.getPartitionsList()) {
-      FakePartition p = cluster.find(asked.getTopicId(), asked.getPartition());
+    for (ListOffsetsPartition requested : request.getPartitionsList()) {
+      FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
       ListOffsetsResult.Builder result =
           ListOffsetsResult.newBuilder()
-              .setTopicId(asked.getTopicId())
-              .setPartition(asked.getPartition())
+              .setTopicId(requested.getTopicId())
+              .setPartition(requested.getPartition())
               .setTimestamp(-1);
       if (p == null) {
         result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo(""));
@@ -297,10 +297,10 @@ final class FakeRequests {
         result.setError(cluster.notLeader(p));
       } else {
         result.setTerm(p.term);
-        switch (asked.getKind()) {
-          case OFFSET_EARLIEST -> result.setOffset(p.logStart);
+        switch (requested.getKind()) {
+          case OFFSET_EARLIEST -> result.setOffset(p.logStartOffset);
           case OFFSET_TIMESTAMP -> {
-            long found = p.offsetForTime(asked.getTimestamp());
+            long found = p.offsetForTime(requested.getTimestamp());
             result.setOffset(found < 0 ? p.end : found);
           }
           default -> result.setOffset(p.end);
@@ -311,20 +311,20 @@ final class FakeRequests {
     return response.build();
   }
 
-  private void refuseEach(
+  private void rejectEach(
       Channel channel,
       ApiKind kind,
       int correlation,
       Message request,
       ByteBuffer payload,
-      Fault.RefuseEach each) {
+      Fault.RejectEach each) {
     if (request instanceof FetchRequest fetch) {
-      cluster.fetches.refuseEach(channel, correlation, fetch, each.error());
+      cluster.fetches.rejectEach(channel, correlation, fetch, each.error());
       return;
     }
     if (request instanceof ClaimRequest claim) {
       cluster.send(
-          channel, kind, correlation, cluster.claims.refuseEach(claim, each.error()), null);
+          channel, kind, correlation, cluster.claims.rejectEach(claim, each.error()), null);
       return;
     }
     ProduceResponse.Builder response =
@@ -334,7 +334,7 @@ final class FakeRequests {
     for (ProduceBatch batch : ((ProduceRequest) request).getBatchesList()) {
       FakePartition p = cluster.find(batch.getTopicId(), batch.getPartition());
       if (p != null) {
-        p.refused(payload.duplicate().position(at).limit(at + batch.getSize()).slice());
+        p.rejected(payload.duplicate().position(at).limit(at + batch.getSize()).slice());
       }
       at += batch.getSize();
       response.addResults(FakePartition.error(each.error()));

@@ -10,13 +10,13 @@ public sealed interface Fault {
   record None() implements Fault {}
 
   /** Answers the whole request with this error; nothing is applied. */
-  record Refuse(ErrorInfo error, int throttleMillis) implements Fault {}
+  record Reject(ErrorInfo error, int throttleMillis) implements Fault {}
 
   /** Answers each batch or partition with this error; nothing is applied. */
-  record RefuseEach(ErrorInfo error, int throttleMillis) implements Fault {}
+  record RejectEach(ErrorInfo error, int throttleMillis) implements Fault {}
 
   /** Applies and then answers each batch with this error. */
-  record ApplyAndSay(ErrorInfo error) implements Fault {}
+  record ApplyThenFail(ErrorInfo error) implements Fault {}
 
   /** Closes the connection; applied before if so stated. */
   record Drop(boolean afterApply) implements Fault {}
@@ -29,11 +29,11 @@ public sealed interface Fault {
 
   Fault NONE = new None();
 
-  static Fault refuse(ErrorCode code) {
-    return new Refuse(code.toInfo("scripted"), 0);
+  static Fault reject(ErrorCode code) {
+    return new Reject(code.toInfo("scripted"), 0);
   }
 
-  static Fault refuseEach(ErrorCode code) {
-    return new RefuseEach(code.toInfo("scripted"), 0);
+  static Fault rejectEach(ErrorCode code) {
+    return new RejectEach(code.toInfo("scripted"), 0);
   }
 }

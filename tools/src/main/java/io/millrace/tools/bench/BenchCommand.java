@@ -1,12 +1,12 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;

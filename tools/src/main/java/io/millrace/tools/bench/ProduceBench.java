@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;
 import io.millrace.tools.Words;

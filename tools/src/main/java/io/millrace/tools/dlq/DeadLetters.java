@@ -1,13 +1,13 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.client.Admin;
-import io.millrace.client.Admin.OffsetAndTime;
-import io.millrace.client.CommittedOffset;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.OffsetSpan;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.tools.Calls;
@@ -97,7 +97,7 @@ public final class DeadLetters {
       long from = starts.get(tp);
       if (mark != null) {
         from = Math.max(from, mark.offset());
-        for (OffsetSpan range : mark.processedAbove()) {
+        for (ProcessedRange range : mark.processedAbove()) {
           open -= Math.max(0, range.end() - Math.max(range.first(), from));
         }
       }
@@ -154,12 +154,12 @@ public final class DeadLetters {
 
   /** Letters that are dealt with and not yet marked as such. */
   final class Marker {
-    private final Map<TopicPartition, List<OffsetSpan>> pending = new LinkedHashMap<>();
+    private final Map<TopicPartition, List<ProcessedRange>> pending = new LinkedHashMap<>();
 
     /** Refuses a letter that could not be marked; to be asked before anything is done with it. */
     void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
-      List<OffsetSpan> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
+      List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
       append(ranges, letter.offset());
       CommittedOffset mark = marks.get(tp);
       dropBelow(tp, ranges);
@@ -178,17 +178,17 @@ public final class DeadLetters {
       append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), letter.offset());
     }
 
-    private void append(List<OffsetSpan> ranges, long offset) {
-      OffsetSpan last = ranges.isEmpty() ? null : ranges.get(ranges.size() - 1);
+    private void append(List<ProcessedRange> ranges, long offset) {
+      ProcessedRange last = ranges.isEmpty() ? null : ranges.get(ranges.size() - 1);
       if (last != null && last.end() == offset) {
-        ranges.set(ranges.size() - 1, new OffsetSpan(last.first(), offset + 1));
+        ranges.set(ranges.size() - 1, new ProcessedRange(last.first(), offset + 1));
       } else {
-        ranges.add(new OffsetSpan(offset, offset + 1));
+        ranges.add(new ProcessedRange(offset, offset + 1));
       }
     }
 
     /** Takes out the spans that only move the end of what is dealt with in order; that end. */
-    private long dropBelow(TopicPartition tp, List<OffsetSpan> ranges) {
+    private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
       CommittedOffset mark = marks.get(tp);
       long below = mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset());
       while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
@@ -198,8 +198,8 @@ public final class DeadLetters {
     }
 
     void store() throws InterruptedException {
-      for (Map.Entry<TopicPartition, List<OffsetSpan>> each : pending.entrySet()) {
-        List<OffsetSpan> ranges = new ArrayList<>(each.getValue());
+      for (Map.Entry<TopicPartition, List<ProcessedRange>> each : pending.entrySet()) {
+        List<ProcessedRange> ranges = new ArrayList<>(each.getValue());
         long below = dropBelow(each.getKey(), ranges);
         Calls.await(admin.markProcessed(PROGRESS_GROUP, each.getKey(), below, ranges), timeout);
       }
@@ -211,7 +211,7 @@ public final class DeadLetters {
 
   /** A broker whose memory for groups is used up keeps no spans, and says nothing of it. */
   static void requireMarked(
-      TopicPartition tp, List<OffsetSpan> ranges, CommittedOffset markOrNull) {
+      TopicPartition tp, List<ProcessedRange> ranges, CommittedOffset markOrNull) {
     long lost =
         ranges.stream()
             .flatMapToLong(range -> LongStream.range(range.first(), range.end()))

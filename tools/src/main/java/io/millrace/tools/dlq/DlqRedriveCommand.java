@@ -1,7 +1,7 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.GroupAdmin;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
@@ -112,7 +112,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
             .map(GroupAdmin.Group::name)
             .collect(Collectors.toSet());
     // What a silent broker knows may be members.
-    return listing.unanswered().isEmpty()
+    return listing.brokerErrors().isEmpty()
         ? result.groups().stream().filter(group -> !activeGroups.contains(group)).toList()
         : List.of();
   }

@@ -2,19 +2,19 @@ package io.millrace.tools.dlq;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.MessageIds;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.StandardHeaders;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.MessageIds;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.StandardHeaders;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.Calls;
 import io.millrace.tools.Progress;
@@ -172,7 +172,7 @@ final class Redrive {
     headers.add(new RecordHeader(RUN, run.getBytes(UTF_8)));
     ProducerRecord copy =
         ProducerRecord.of(target, letter.key(), letter.value()).withHeaders(headers);
-    return letter.timestampMillis() < 0 ? copy : copy.at(letter.timestampMillis());
+    return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());
   }
 
   /** Due at once; its history stays. */

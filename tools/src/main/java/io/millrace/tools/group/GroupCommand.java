@@ -1,7 +1,7 @@
 package io.millrace.tools.group;
 
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.GroupAdmin;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
@@ -64,7 +64,7 @@ public final class GroupCommand implements Runnable {
 
   /** Brokers and partitions that did not answer. */
   static void failIfIncomplete(GroupAdmin.Description description) {
-    List<String> missing = new ArrayList<>(description.unanswered());
+    List<String> missing = new ArrayList<>(description.brokerErrors());
     description.partitions().stream()
         .filter(OffsetFetchResult::hasError)
         .forEach(
@@ -118,7 +118,7 @@ public final class GroupCommand implements Runnable {
             group.retentionLeftMillis() < 0 ? null : group.retentionLeftMillis());
       }
       root.output().rows(rows);
-      failIfIncomplete(listing.unanswered());
+      failIfIncomplete(listing.brokerErrors());
       return ExitCodes.OK;
     }
   }

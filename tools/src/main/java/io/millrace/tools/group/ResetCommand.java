@@ -1,11 +1,11 @@
 package io.millrace.tools.group;
 
-import io.millrace.client.Admin;
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
@@ -110,7 +110,7 @@ final class ResetCommand implements Callable<Integer> {
           .keySet()
           .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
       root.output().rows(rows);
-      if (before.unanswered().isEmpty()
+      if (before.brokerErrors().isEmpty()
           && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
         root.progress()
             .step("there was no group " + group + " before; its first consumer begins here");

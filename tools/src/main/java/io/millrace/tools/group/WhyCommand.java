@@ -1,8 +1,8 @@
 package io.millrace.tools.group;
 
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;

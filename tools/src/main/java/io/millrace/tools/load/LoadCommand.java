@@ -1,13 +1,13 @@
 package io.millrace.tools.load;
 
-import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.producer.Producer;
 import io.millrace.tools.BrokerWatch;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;

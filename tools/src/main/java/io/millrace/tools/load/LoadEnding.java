@@ -1,8 +1,8 @@
 package io.millrace.tools.load;
 
-import io.millrace.client.Admin.OffsetAndTime;
-import io.millrace.client.Producer;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.producer.Producer;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.Words;
 import java.time.Duration;

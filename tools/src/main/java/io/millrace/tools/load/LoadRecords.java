@@ -1,7 +1,7 @@
 package io.millrace.tools.load;
 
-import io.millrace.client.ProducerRecord;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.producer.ProducerRecord;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 

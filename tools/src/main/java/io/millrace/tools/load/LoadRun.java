@@ -1,9 +1,9 @@
 package io.millrace.tools.load;
 
-import io.millrace.client.Producer;
-import io.millrace.client.Receipt;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -90,7 +90,8 @@ final class LoadRun {
     }
   }
 
-  private void answer(int key, long number, long sentNanos, CompletableFuture<Receipt> receipt) {
+  private void answer(
+      int key, long number, long sentNanos, CompletableFuture<RecordMetadata> receipt) {
     receipt.whenComplete(
         (stored, failure) -> {
           if (failure == null) {

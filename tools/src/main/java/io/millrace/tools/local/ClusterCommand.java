@@ -1,6 +1,6 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.Admin;
+import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.Calls;
@@ -327,7 +327,7 @@ public final class ClusterCommand implements Runnable {
     }
 
     private BrokerInfo describe(Admin admin) throws InterruptedException {
-      int answering = Calls.await(admin.describeCluster(), timeout).answeringBroker();
+      int answering = Calls.await(admin.describeCluster(), timeout).respondingBroker();
       return Calls.await(admin.brokerMetadata(answering), timeout).getBrokersList().stream()
           .filter(each -> each.getId() == broker)
           .findFirst()

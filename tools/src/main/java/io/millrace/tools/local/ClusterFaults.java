@@ -1,7 +1,7 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.PeerFaults;

@@ -1,8 +1,8 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.Admin;
-import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;
@@ -52,7 +52,7 @@ final class ClusterReadiness {
     try {
       ClusterDescription description =
           admin.describeCluster().get(REQUEST_LIMIT.toMillis(), TimeUnit.MILLISECONDS);
-      return description.answeringBroker() == brokerId && isConvinced(description);
+      return description.respondingBroker() == brokerId && isConvinced(description);
     } catch (ExecutionException e) {
       if (!(e.getCause() instanceof MillraceException)) {
         throw new CommandFailure("the cluster can not be asked: " + e.getCause(), e);
@@ -66,7 +66,7 @@ final class ClusterReadiness {
   }
 
   private boolean isConvinced(ClusterDescription description) {
-    int answering = description.answeringBroker();
+    int answering = description.respondingBroker();
     if (description.metadataLeader() == 0) {
       obstacle = "broker " + answering + " knows no leader of the metadata group";
       return false;

@@ -1,7 +1,7 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.Admin;
-import io.millrace.client.ClusterDescription;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.MetadataResponse;
@@ -67,7 +67,7 @@ final class ClusterSurvey {
     if (cluster.brokers().isEmpty()) {
       throw new CommandFailure(
           "broker "
-              + cluster.answeringBroker()
+              + cluster.respondingBroker()
               + " answers, but does not know the cluster yet: that takes a majority of its brokers;"
               + " start the others, or look into their logs");
     }

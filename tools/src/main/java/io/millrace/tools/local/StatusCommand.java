@@ -1,6 +1,6 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.Admin;
+import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;

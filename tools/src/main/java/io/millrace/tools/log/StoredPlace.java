@@ -1,8 +1,8 @@
 package io.millrace.tools.log;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.MillraceCommand;

@@ -1,7 +1,7 @@
 package io.millrace.tools.partition;
 
-import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.Calls;

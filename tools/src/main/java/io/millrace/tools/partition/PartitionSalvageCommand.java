@@ -1,8 +1,8 @@
 package io.millrace.tools.partition;
 
-import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;

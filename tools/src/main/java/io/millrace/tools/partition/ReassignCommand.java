@@ -1,10 +1,10 @@
 package io.millrace.tools.partition;
 
-import io.millrace.client.Admin;
-import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.tools.Calls;

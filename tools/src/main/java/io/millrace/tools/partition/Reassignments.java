@@ -1,6 +1,6 @@
 package io.millrace.tools.partition;
 
-import io.millrace.client.Admin;
+import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
@@ -28,7 +28,7 @@ final class Reassignments {
 
   /** Fetches current metadata from any reachable broker. */
   static MetadataResponse metadata(Admin admin, Duration timeout) throws InterruptedException {
-    int broker = Calls.await(admin.describeCluster(), timeout).answeringBroker();
+    int broker = Calls.await(admin.describeCluster(), timeout).respondingBroker();
     return Calls.await(admin.brokerMetadata(broker), timeout);
   }
 

@@ -1,9 +1,9 @@
 package io.millrace.tools.partition;
 
-import io.millrace.client.Admin;
-import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.HeldReplica;
@@ -118,7 +118,7 @@ final class RecoverCommand implements Callable<Integer> {
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
       ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
-      int brokerId = broker == null ? cluster.answeringBroker() : broker;
+      int brokerId = broker == null ? cluster.respondingBroker() : broker;
       if (seen) {
         seen(admin, brokerId);
         return ExitCodes.OK;

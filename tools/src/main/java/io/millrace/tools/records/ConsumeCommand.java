@@ -1,8 +1,8 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;

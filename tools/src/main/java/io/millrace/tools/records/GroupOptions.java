@@ -1,6 +1,6 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.OffsetSpec;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;

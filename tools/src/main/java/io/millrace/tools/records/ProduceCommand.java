@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
+import io.millrace.client.producer.Producer;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.CommandFailure;

@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.Progress;
 import io.millrace.tools.Waits;

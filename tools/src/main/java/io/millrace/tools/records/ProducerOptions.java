@@ -1,6 +1,6 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.ProducerConfig;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.batch.Compression;
 import io.millrace.tools.Quantities;
 import io.millrace.tools.UsageFailure;

@@ -1,7 +1,7 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicChange;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;

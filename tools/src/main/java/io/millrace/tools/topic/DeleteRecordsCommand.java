@@ -1,10 +1,10 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.Admin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.Calls;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;

@@ -1,6 +1,6 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.TopicChange;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.tools.Quantities;
 import java.time.Duration;
 import java.util.Objects;

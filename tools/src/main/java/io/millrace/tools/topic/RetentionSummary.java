@@ -1,6 +1,6 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.Words;
 
 /** How long a topic keeps its records, in words. */

@@ -1,8 +1,8 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicDescription;
-import io.millrace.client.producer.Murmur2;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;

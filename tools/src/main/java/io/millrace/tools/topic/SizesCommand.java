@@ -1,8 +1,8 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.Admin;
-import io.millrace.client.ClusterDescription;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaRole;

@@ -1,9 +1,9 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.Admin;
-import io.millrace.client.Checks;
-import io.millrace.client.TopicDescription;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;

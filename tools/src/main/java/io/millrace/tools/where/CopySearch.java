@@ -1,19 +1,19 @@
 package io.millrace.tools.where;
 
-import io.millrace.client.Admin;
-import io.millrace.client.Admin.OffsetAndTime;
-import io.millrace.client.CommittedOffset;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.producer.Murmur2;
+import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.tools.Calls;
 import io.millrace.tools.Words;
 import io.millrace.tools.dlq.DeadLetters;

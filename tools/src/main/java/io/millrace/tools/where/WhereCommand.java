@@ -2,13 +2,13 @@ package io.millrace.tools.where;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.Admin;
-import io.millrace.client.GroupAdmin;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
@@ -228,7 +228,7 @@ public final class WhereCommand implements Callable<Integer> {
   private List<DeliveryStatus> unclaimed(
       Admin admin, TopicPartition tp, List<OffsetFetchResult> known) throws InterruptedException {
     GroupAdmin.Listing listing = Calls.await(admin.groups().list(), connect.requestTimeout());
-    errors.addAll(listing.unanswered());
+    errors.addAll(listing.brokerErrors());
     List<DeliveryStatus> statuses = new ArrayList<>();
     for (GroupAdmin.Group group : listing.groups()) {
       boolean wanted = onlyGroup == null || group.name().equals(onlyGroup);

@@ -3,9 +3,9 @@ package io.millrace.tools.dlq;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.CommittedOffset;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.tools.CommandFailure;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -15,14 +15,14 @@ class DeadLettersTest {
 
   @Test
   void marksThatABrokerHasNotKeptAreAFailure() {
-    List<OffsetSpan> dealtWith = List.of(new OffsetSpan(3, 5), new OffsetSpan(8, 10));
+    List<ProcessedRange> dealtWith = List.of(new ProcessedRange(3, 5), new ProcessedRange(8, 10));
 
     assertThatCode(
             () ->
                 DeadLetters.requireMarked(
                     PARTITION,
                     dealtWith,
-                    new CommittedOffset(5, List.of(new OffsetSpan(7, 10)), "")))
+                    new CommittedOffset(5, List.of(new ProcessedRange(7, 10)), "")))
         .doesNotThrowAnyException();
     assertThatThrownBy(
             () ->

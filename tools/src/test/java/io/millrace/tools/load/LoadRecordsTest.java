@@ -2,8 +2,8 @@ package io.millrace.tools.load;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.ProducerRecord;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.producer.ProducerRecord;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;

@@ -3,7 +3,7 @@ package io.millrace.tools.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.ClusterDescription;
+import io.millrace.client.admin.ClusterDescription;
 import io.millrace.tools.CommandFailure;
 import java.util.List;
 import org.junit.jupiter.api.Test;

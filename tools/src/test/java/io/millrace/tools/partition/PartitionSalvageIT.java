@@ -7,11 +7,11 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.tools.TestTerminal;
@@ -132,9 +132,9 @@ class PartitionSalvageIT {
 
   private int segmentsAtFirst;
 
-  private List<Receipt> produce(int count, boolean create) throws Exception {
-    List<CompletableFuture<Receipt>> sent = new ArrayList<>();
-    List<Receipt> receipts = new ArrayList<>();
+  private List<RecordMetadata> produce(int count, boolean create) throws Exception {
+    List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
+    List<RecordMetadata> receipts = new ArrayList<>();
     try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
         Producer producer = client.producer(new ProducerConfig().withBatchBytes(3000))) {
       if (create) {
@@ -146,7 +146,7 @@ class PartitionSalvageIT {
       for (int i = 0; i < count; i++) {
         sent.add(producer.send(ProducerRecord.of("t", null, new byte[1000])));
       }
-      for (CompletableFuture<Receipt> each : sent) {
+      for (CompletableFuture<RecordMetadata> each : sent) {
         receipts.add(each.get(60, TimeUnit.SECONDS));
       }
     }

@@ -2,7 +2,7 @@ package io.millrace.tools.records;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.error.ClientClosedException;
+import io.millrace.client.errors.ClientClosedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.FsyncPolicy;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.RecordHeader;
@@ -38,21 +38,22 @@ class ProduceRunTest {
   /** Keeps what it is given; answers on flush, as lingering batches do. */
   private static final class FakeProducer implements Producer {
     final List<ProducerRecord> records = new ArrayList<>();
-    final List<CompletableFuture<Receipt>> receipts = new ArrayList<>();
+    final List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     int failFrom = Integer.MAX_VALUE;
     boolean failAtOnce;
     boolean lateCallbacks;
     CountDownLatch flushWaits = new CountDownLatch(0);
 
     @Override
-    public CompletableFuture<Receipt> send(ProducerRecord record) {
+    public CompletableFuture<RecordMetadata> send(ProducerRecord record) {
       throw new AssertionError("a full buffer must make the reading wait, not fail");
     }
 
     @Override
-    public CompletableFuture<Receipt> sendBlocking(ProducerRecord record, long maxBlockMillis) {
+    public CompletableFuture<RecordMetadata> sendBlocking(
+        ProducerRecord record, long maxBlockMillis) {
       records.add(record);
-      var receipt = new CompletableFuture<Receipt>();
+      var receipt = new CompletableFuture<RecordMetadata>();
       receipts.add(receipt);
       if (failAtOnce && records.size() > failFrom) {
         answer(receipts.size() - 1);
@@ -86,7 +87,7 @@ class ProduceRunTest {
             .get(i)
             .completeExceptionally(new MillraceException(ErrorCode.RECORD_TOO_LARGE, "too large"));
       } else {
-        receipts.get(i).complete(new Receipt("t", 0, i, 1, FsyncPolicy.ALWAYS, false));
+        receipts.get(i).complete(new RecordMetadata("t", 0, i, 1, FsyncPolicy.ALWAYS, false));
       }
     }
 

@@ -1,10 +1,10 @@
 package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.metadata.TopicView;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.RecordView;

@@ -2,8 +2,8 @@ package io.millrace.client.internal.fetch;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.error.UnreadableBatchException;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.errors.UnreadableBatchException;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;

@@ -1,8 +1,8 @@
 package io.millrace.client.internal.fetch;
 
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.TopicView;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import java.util.ArrayList;

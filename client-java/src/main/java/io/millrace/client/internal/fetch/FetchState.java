@@ -1,10 +1,10 @@
 package io.millrace.client.internal.fetch;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.TopicView;
-import io.millrace.client.net.Backoff;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;

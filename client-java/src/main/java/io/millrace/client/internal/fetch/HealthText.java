@@ -1,6 +1,6 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
 
 /** Says in one line what a partition of a reader is doing, or what it waits for. */

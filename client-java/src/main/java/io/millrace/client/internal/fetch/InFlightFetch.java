@@ -1,7 +1,7 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.net.Answer;
-import io.millrace.client.net.BrokerAddress;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ResponseHandler;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
@@ -25,18 +25,18 @@ record InFlightFetch(
     long bytes,
     FetchRequest request,
     long sentNanos)
-    implements Answer<FetchResponse> {
+    implements ResponseHandler<FetchResponse> {
 
   /** A partition as it was when the fetch was sent. */
   record Part(Cursor cursor, int generation, long position) {}
 
   @Override
-  public void done(FetchResponse response, ByteBuf payload) {
+  public void onResponse(FetchResponse response, ByteBuf payload) {
     answers.answered(this, response, payload);
   }
 
   @Override
-  public void failed(MillraceException failure) {
+  public void onFailure(MillraceException failure) {
     answers.failed(this, failure);
   }
 

@@ -1,10 +1,10 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.Admin.OffsetAndTime;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.error.UnknownTopicException;
-import io.millrace.client.metadata.OffsetLookup;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.internal.metadata.OffsetLookup;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletionException;

@@ -1,12 +1,12 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.Admin.OffsetAndTime;
-import io.millrace.client.Checks;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.error.InvalidArgumentException;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.metadata.OffsetLookup;
+import io.millrace.client.internal.metadata.OffsetLookup;
+import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.Collection;

@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.util.BitSet;
 import java.util.concurrent.TimeUnit;
 

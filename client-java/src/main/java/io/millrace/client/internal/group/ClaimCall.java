@@ -2,7 +2,7 @@ package io.millrace.client.internal.group;
 
 import com.google.protobuf.Message;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.net.Api;
+import io.millrace.client.internal.network.Api;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;

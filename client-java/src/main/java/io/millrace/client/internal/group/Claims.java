@@ -1,10 +1,10 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.OnLost;
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.metadata.OffsetLookup;
+import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ClaimResult;
@@ -122,9 +122,9 @@ final class Claims {
             return;
           }
           boolean releasing = owned.state == State.RELEASING;
-          List<OffsetSpan> above = new ArrayList<>();
+          List<ProcessedRange> above = new ArrayList<>();
           for (OffsetRange range : result.getProcessedList()) {
-            above.add(new OffsetSpan(range.getFirst(), range.getEnd()));
+            above.add(new ProcessedRange(range.getFirst(), range.getEnd()));
           }
           owned.begin(new ProcessedOffsets(result.getOffset(), above), true);
           LOG.debug(

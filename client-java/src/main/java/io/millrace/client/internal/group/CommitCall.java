@@ -1,10 +1,10 @@
 package io.millrace.client.internal.group;
 
 import com.google.protobuf.Message;
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.net.Api;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
@@ -59,7 +59,7 @@ final class CommitCall extends LeaderCalls.Item {
             .setOffset(processed.committed())
             .setRewind(rewind)
             .setRelease(release);
-    for (OffsetSpan span : processed.above()) {
+    for (ProcessedRange span : processed.above()) {
       wire.addProcessed(OffsetRange.newBuilder().setFirst(span.first()).setEnd(span.end()));
     }
     return wire.build();

@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.Owned.State;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;

@@ -1,8 +1,8 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.PausedKey;
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.Owned.State;
+import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;

@@ -1,10 +1,8 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.Admin;
-import io.millrace.client.Checks;
-import io.millrace.client.OffsetSpec;
-import io.millrace.client.Producer;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -13,10 +11,12 @@ import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.InvalidArgumentException;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.Producer;
 import io.millrace.common.Outcome;
 import java.util.Collection;
 import java.util.List;

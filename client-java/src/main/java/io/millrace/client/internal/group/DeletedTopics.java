@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.metadata.TopicView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
 import java.util.List;
 
 /**

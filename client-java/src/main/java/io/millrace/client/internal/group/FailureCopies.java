@@ -1,16 +1,16 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.Admin;
-import io.millrace.client.FsyncPolicy;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicDescription;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.client.error.RecordTooLargeException;
-import io.millrace.client.error.UnknownTopicException;
+import io.millrace.client.errors.RecordTooLargeException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.Map;
@@ -48,7 +48,7 @@ final class FailureCopies implements AutoCloseable {
   }
 
   /** Completes with the receipt: only then the record may count as processed where it was. */
-  CompletableFuture<Receipt> send(
+  CompletableFuture<RecordMetadata> send(
       String target,
       String baseTopic,
       ConsumerRecord<byte[], byte[]> record,
@@ -70,7 +70,7 @@ final class FailureCopies implements AutoCloseable {
             });
   }
 
-  private static CompletableFuture<Receipt> same(Receipt receipt, Throwable failure) {
+  private static CompletableFuture<RecordMetadata> same(RecordMetadata receipt, Throwable failure) {
     return failure == null
         ? CompletableFuture.completedFuture(receipt)
         : CompletableFuture.failedFuture(cause(failure));
@@ -81,7 +81,7 @@ final class FailureCopies implements AutoCloseable {
     ProducerRecord copy =
         ProducerRecord.of(target, record.key(), record.value())
             .withHeaders(headers.addTo(record.headers()));
-    return record.timestampMillis() < 0 ? copy : copy.at(record.timestampMillis());
+    return record.timestampMillis() < 0 ? copy : copy.withTimestamp(record.timestampMillis());
   }
 
   private static FailureHeaders withoutStack(FailureHeaders h) {
@@ -101,7 +101,7 @@ final class FailureCopies implements AutoCloseable {
         h.dueMillis());
   }
 
-  private CompletableFuture<Receipt> send(ProducerRecord record) {
+  private CompletableFuture<RecordMetadata> send(ProducerRecord record) {
     Producer sender;
     synchronized (this) {
       if (closed) {

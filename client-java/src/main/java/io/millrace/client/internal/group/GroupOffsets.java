@@ -2,16 +2,16 @@ package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.client.CommittedOffset;
 import io.millrace.client.TopicPartition;
-import io.millrace.client.consumer.OffsetSpan;
-import io.millrace.client.error.UnknownTopicException;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.metadata.TopicView;
-import io.millrace.client.net.Api;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.CommitPartition;
@@ -70,7 +70,7 @@ public final class GroupOffsets {
     return new CommittedOffset(
         result.getOffset(),
         result.getProcessedList().stream()
-            .map(r -> new OffsetSpan(r.getFirst(), r.getEnd()))
+            .map(r -> new ProcessedRange(r.getFirst(), r.getEnd()))
             .toList(),
         result.getHolder());
   }
@@ -80,7 +80,7 @@ public final class GroupOffsets {
    * holds the partition.
    */
   public CompletableFuture<Void> markProcessed(
-      String group, TopicPartition partition, long below, List<OffsetSpan> above) {
+      String group, TopicPartition partition, long below, List<ProcessedRange> above) {
     return calls(List.of(partition))
         .thenCompose(calls -> run(calls, new Commit(context, group, below, above)));
   }
@@ -227,9 +227,9 @@ public final class GroupOffsets {
       extends LeaderCalls.Requests<Call, CommitResponse, CommitResult> {
     private final String group;
     private final long below;
-    private final List<OffsetSpan> above;
+    private final List<ProcessedRange> above;
 
-    Commit(ClientContext context, String group, long below, List<OffsetSpan> above) {
+    Commit(ClientContext context, String group, long below, List<ProcessedRange> above) {
       super(context, Api.COMMIT);
       this.group = group;
       this.below = below;

@@ -1,14 +1,14 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.net.Answer;
-import io.millrace.client.net.Api;
-import io.millrace.client.net.Backoff;
-import io.millrace.client.net.BrokerAddress;
-import io.millrace.client.net.BrokerErrorException;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.BrokerErrorException;
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -167,14 +167,14 @@ final class Heartbeats {
             request,
             null,
             timeout,
-            new Answer<>() {
+            new ResponseHandler<>() {
               @Override
-              public void done(GroupHeartbeatResponse response, ByteBuf payload) {
+              public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
                 answered(address, said.number(), response);
               }
 
               @Override
-              public void failed(MillraceException failure) {
+              public void onFailure(MillraceException failure) {
                 failedAt(address, failure);
               }
             });

@@ -3,7 +3,7 @@ package io.millrace.client.internal.group;
 import io.millrace.client.OnLost;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.error.RecordsLostException;
+import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Owned.Awaiting;
 import io.millrace.client.internal.group.Owned.State;

@@ -1,6 +1,6 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;

@@ -1,6 +1,6 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.util.Collection;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;

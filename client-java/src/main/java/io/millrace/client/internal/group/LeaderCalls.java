@@ -4,15 +4,15 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.Ticks;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.metadata.TopicView;
-import io.millrace.client.net.Answer;
-import io.millrace.client.net.Api;
-import io.millrace.client.net.Backoff;
-import io.millrace.client.net.BrokerAddress;
-import io.millrace.client.net.BrokerErrorException;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.BrokerErrorException;
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -145,14 +145,14 @@ final class LeaderCalls<I extends LeaderCalls.Item> {
               request(context.metadata().context(timeoutMillis), items),
               null,
               timeoutMillis,
-              new Answer<M>() {
+              new ResponseHandler<M>() {
                 @Override
-                public void done(M answer, ByteBuf payload) {
+                public void onResponse(M answer, ByteBuf payload) {
                   answered(items, results(answer), outcomes);
                 }
 
                 @Override
-                public void failed(MillraceException failure) {
+                public void onFailure(MillraceException failure) {
                   outcomes.failed(items, failure);
                   outcomes.end();
                 }

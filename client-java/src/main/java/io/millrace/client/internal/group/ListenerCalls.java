@@ -2,7 +2,7 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.internal.Callbacks;
+import io.millrace.client.internal.util.CallbackExecutor;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -17,10 +17,10 @@ final class ListenerCalls {
 
   private static final Logger LOG = LoggerFactory.getLogger(ListenerCalls.class);
 
-  private final Callbacks callbacks;
+  private final CallbackExecutor callbacks;
   private final ConsumerConfig config;
 
-  ListenerCalls(Callbacks callbacks, ConsumerConfig config) {
+  ListenerCalls(CallbackExecutor callbacks, ConsumerConfig config) {
     this.callbacks = callbacks;
     this.config = config;
   }

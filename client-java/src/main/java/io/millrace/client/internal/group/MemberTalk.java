@@ -1,14 +1,14 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Heartbeat;
 import io.millrace.client.internal.group.Membership.PartitionId;
-import io.millrace.client.metadata.ClusterView;
-import io.millrace.client.net.Answer;
-import io.millrace.client.net.Api;
-import io.millrace.client.net.BrokerAddress;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -183,14 +183,14 @@ final class MemberTalk implements Heartbeats.Member {
             request,
             null,
             left,
-            new Answer<>() {
+            new ResponseHandler<>() {
               @Override
-              public void done(GroupHeartbeatResponse response, ByteBuf payload) {
+              public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
                 done.complete(null);
               }
 
               @Override
-              public void failed(MillraceException failure) {
+              public void onFailure(MillraceException failure) {
                 if (failure.retriable()) {
                   leaveLater(done, deadlineNanos, failure.getMessage());
                 } else {

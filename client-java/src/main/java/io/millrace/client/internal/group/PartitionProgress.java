@@ -1,6 +1,6 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.ProcessedRange;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Iterator;
@@ -40,7 +40,7 @@ final class PartitionProgress {
   PartitionProgress(ProcessedOffsets start, int maxRanges) {
     this.maxRanges = maxRanges;
     this.position = start.committed();
-    for (OffsetSpan range : start.above()) {
+    for (ProcessedRange range : start.above()) {
       inherited.merge(range.first(), range.end(), Math::max);
     }
     skipInherited();
@@ -144,22 +144,22 @@ final class PartitionProgress {
   }
 
   ProcessedOffsets current() {
-    List<OffsetSpan> above = new ArrayList<>();
+    List<ProcessedRange> above = new ArrayList<>();
     Iterator<Long> offsets = open.iterator();
     if (offsets.hasNext()) {
       long after = offsets.next() + 1;
       while (offsets.hasNext()) {
         long next = offsets.next();
         if (next > after) {
-          above.add(new OffsetSpan(after, next));
+          above.add(new ProcessedRange(after, next));
         }
         after = next + 1;
       }
       if (position > after) {
-        above.add(new OffsetSpan(after, position));
+        above.add(new ProcessedRange(after, position));
       }
     }
-    inherited.forEach((first, end) -> above.add(new OffsetSpan(first, end)));
+    inherited.forEach((first, end) -> above.add(new ProcessedRange(first, end)));
     return new ProcessedOffsets(committed(), above);
   }
 

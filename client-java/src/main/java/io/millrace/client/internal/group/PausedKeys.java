@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.PausedKey;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.LinkedHashMap;

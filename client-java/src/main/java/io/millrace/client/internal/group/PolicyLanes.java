@@ -2,8 +2,8 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.KeyQueues.KeyQueue;
+import io.millrace.client.internal.util.Ticks;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;

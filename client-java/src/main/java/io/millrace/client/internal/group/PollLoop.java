@@ -2,10 +2,10 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.error.ClientClosedException;
-import io.millrace.client.error.InvalidArgumentException;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.group.Owned.State;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.util.List;

@@ -2,9 +2,9 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.KeyQueues.KeyQueue;
 import io.millrace.client.internal.group.Owned.State;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.protocol.message.MemberNote;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

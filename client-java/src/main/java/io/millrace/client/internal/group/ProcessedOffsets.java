@@ -1,6 +1,6 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.ProcessedRange;
 import java.util.List;
 
 /**
@@ -9,7 +9,7 @@ import java.util.List;
  *
  * @param above ascending, apart from each other and from {@code committed}
  */
-record ProcessedOffsets(long committed, List<OffsetSpan> above) {
+record ProcessedOffsets(long committed, List<ProcessedRange> above) {
 
   ProcessedOffsets {
     above = List.copyOf(above);

@@ -56,7 +56,7 @@ class FetchResponseHandlerTest {
         };
     payload.writeLong(0);
 
-    call.done(
+    call.onResponse(
         FetchResponse.newBuilder()
             .addResults(FetchResult.newBuilder().setSize(8))
             .addResults(FetchResult.newBuilder().setDeliverUpTo(7))
@@ -80,7 +80,7 @@ class FetchResponseHandlerTest {
         new InFlightFetch(
             answers, 1, null, parts, true, 1, 1, FetchRequest.getDefaultInstance(), 0);
     cursor.fetch = call;
-    call.done(
+    call.onResponse(
         FetchResponse.newBuilder()
             .addResults(FetchResult.newBuilder().setReadableEnd(readableEnd))
             .build(),
@@ -117,7 +117,7 @@ class FetchResponseHandlerTest {
       payload.put(at, (byte) 0xFF);
     }
 
-    call.done(
+    call.onResponse(
         FetchResponse.newBuilder()
             .addResults(FetchResult.newBuilder().setSize(payload.capacity()).setDeliverUpTo(15))
             .build(),

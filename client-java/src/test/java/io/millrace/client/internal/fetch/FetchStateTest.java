@@ -3,7 +3,7 @@ package io.millrace.client.internal.fetch;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.client.internal.Ticks;
+import io.millrace.client.internal.util.Ticks;
 import java.nio.ByteBuffer;
 import org.junit.jupiter.api.Test;
 

@@ -4,10 +4,10 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.fake.FakeCluster;
-import io.millrace.client.internal.Callbacks;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.metadata.MetadataCache;
-import io.millrace.client.net.Connections;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.network.Connections;
+import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -60,7 +60,7 @@ class HeartbeatsTest {
     ClientConfig config = new ClientConfig(cluster.bootstrap());
     Connections connections = new Connections(config);
     MetadataCache metadata = new MetadataCache(config, connections);
-    Callbacks callbacks = new Callbacks("test");
+    CallbackExecutor callbacks = new CallbackExecutor("test");
     Member member = new Member();
     Heartbeats heartbeats =
         new Heartbeats(new ClientContext(config, connections, metadata, callbacks), member);

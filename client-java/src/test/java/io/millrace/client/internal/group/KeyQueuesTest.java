@@ -4,8 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.internal.Ticks;
 import io.millrace.client.internal.group.KeyQueues.KeyQueue;
+import io.millrace.client.internal.util.Ticks;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;

@@ -2,7 +2,7 @@ package io.millrace.client.internal.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.ProcessedRange;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -41,7 +41,7 @@ class PartitionProgressProperties {
         offsets.add(o);
       }
       long last = committed.committed();
-      for (OffsetSpan span : committed.above()) {
+      for (ProcessedRange span : committed.above()) {
         assertThat(span.first()).isGreaterThan(last);
         last = span.end();
         for (long o = span.first(); o < span.end(); o++) {

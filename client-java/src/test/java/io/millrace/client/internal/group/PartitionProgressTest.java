@@ -3,13 +3,13 @@ package io.millrace.client.internal.group;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.consumer.OffsetSpan;
+import io.millrace.client.admin.ProcessedRange;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class PartitionProgressTest {
 
-  private static PartitionProgress from(long committed, OffsetSpan... above) {
+  private static PartitionProgress from(long committed, ProcessedRange... above) {
     return new PartitionProgress(new ProcessedOffsets(committed, List.of(above)), 100);
   }
 
@@ -29,11 +29,12 @@ class PartitionProgressTest {
 
     assertThat(progress.current())
         .isEqualTo(
-            new ProcessedOffsets(10, List.of(new OffsetSpan(11, 13), new OffsetSpan(14, 15))));
+            new ProcessedOffsets(
+                10, List.of(new ProcessedRange(11, 13), new ProcessedRange(14, 15))));
 
     progress.done(10);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(13, List.of(new OffsetSpan(14, 15))));
+        .isEqualTo(new ProcessedOffsets(13, List.of(new ProcessedRange(14, 15))));
     progress.done(13);
     assertThat(progress.current()).isEqualTo(new ProcessedOffsets(15, List.of()));
   }
@@ -44,7 +45,7 @@ class PartitionProgressTest {
     take(progress, 3, 1_000_000);
     progress.done(1_000_000);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(3, List.of(new OffsetSpan(4, 1_000_001))));
+        .isEqualTo(new ProcessedOffsets(3, List.of(new ProcessedRange(4, 1_000_001))));
     progress.done(3);
     assertThat(progress.committed()).isEqualTo(1_000_001);
     progress.skipTo(1_000_500);
@@ -53,38 +54,40 @@ class PartitionProgressTest {
 
   @Test
   void whatAnEarlierOwnerHasDoneIsKnownAndStaysInEveryCommit() {
-    PartitionProgress progress = from(5, new OffsetSpan(6, 8), new OffsetSpan(20, 30));
+    PartitionProgress progress = from(5, new ProcessedRange(6, 8), new ProcessedRange(20, 30));
     assertThat(progress.isInherited(5)).isFalse();
     assertThat(progress.isInherited(7)).isTrue();
     assertThat(progress.isInherited(29)).isTrue();
     assertThat(progress.isInherited(30)).isFalse();
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(5, List.of(new OffsetSpan(6, 8), new OffsetSpan(20, 30))));
+        .isEqualTo(
+            new ProcessedOffsets(5, List.of(new ProcessedRange(6, 8), new ProcessedRange(20, 30))));
 
     progress.take(5);
     assertThat(progress.position()).isEqualTo(8);
     progress.take(8);
     progress.done(8);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(5, List.of(new OffsetSpan(6, 9), new OffsetSpan(20, 30))));
+        .isEqualTo(
+            new ProcessedOffsets(5, List.of(new ProcessedRange(6, 9), new ProcessedRange(20, 30))));
     progress.done(5);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(9, List.of(new OffsetSpan(20, 30))));
+        .isEqualTo(new ProcessedOffsets(9, List.of(new ProcessedRange(20, 30))));
   }
 
   @Test
   void whatIsKnownRightAtThePositionMovesIt() {
-    PartitionProgress progress = from(5, new OffsetSpan(5, 8), new OffsetSpan(8, 9));
+    PartitionProgress progress = from(5, new ProcessedRange(5, 8), new ProcessedRange(8, 9));
     assertThat(progress.position()).isEqualTo(9);
     assertThat(progress.current()).isEqualTo(new ProcessedOffsets(9, List.of()));
   }
 
   @Test
   void aGapThatEndsInsideWhatIsKnownEndsBehindIt() {
-    PartitionProgress progress = from(0, new OffsetSpan(10, 20), new OffsetSpan(40, 50));
+    PartitionProgress progress = from(0, new ProcessedRange(10, 20), new ProcessedRange(40, 50));
     progress.skipTo(15);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(20, List.of(new OffsetSpan(40, 50))));
+        .isEqualTo(new ProcessedOffsets(20, List.of(new ProcessedRange(40, 50))));
   }
 
   @Test
@@ -102,7 +105,8 @@ class PartitionProgressTest {
   void aFullCommitIsNoDeadEnd() {
     PartitionProgress progress =
         new PartitionProgress(
-            new ProcessedOffsets(0, List.of(new OffsetSpan(2, 3), new OffsetSpan(4, 5))), 2);
+            new ProcessedOffsets(0, List.of(new ProcessedRange(2, 3), new ProcessedRange(4, 5))),
+            2);
     assertThat(progress.mayTake()).isTrue();
     progress.take(0);
     assertThat(progress.mayTake()).isFalse();
@@ -111,7 +115,7 @@ class PartitionProgressTest {
     assertThat(progress.current().above()).hasSize(2);
     progress.done(1);
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(3, List.of(new OffsetSpan(4, 5))));
+        .isEqualTo(new ProcessedOffsets(3, List.of(new ProcessedRange(4, 5))));
   }
 
   @Test
@@ -125,12 +129,12 @@ class PartitionProgressTest {
     assertThat(progress.current()).isEqualTo(new ProcessedOffsets(8, List.of()));
     assertThat(progress.reopen(List.of(2L, 5L, 6L, 7L))).isTrue();
     assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(2, List.of(new OffsetSpan(3, 5))));
+        .isEqualTo(new ProcessedOffsets(2, List.of(new ProcessedRange(3, 5))));
   }
 
   @Test
   void nothingIsTakenTwice() {
-    PartitionProgress progress = from(0, new OffsetSpan(5, 6));
+    PartitionProgress progress = from(0, new ProcessedRange(5, 6));
     progress.take(0);
     assertThatThrownBy(() -> progress.take(0)).isInstanceOf(IllegalArgumentException.class);
     assertThatThrownBy(() -> progress.take(5)).isInstanceOf(IllegalArgumentException.class);

@@ -1,6 +1,6 @@
 package io.millrace.tools.bench.failover;
 
-import io.millrace.client.Receipt;
+import io.millrace.client.producer.RecordMetadata;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
@@ -23,7 +23,7 @@ public final class AckLog {
   private final List<Ack> acks = new ArrayList<>();
   private long newestTerm;
 
-  void add(long ackNanos, long sentNanos, Receipt receipt) {
+  void add(long ackNanos, long sentNanos, RecordMetadata receipt) {
     add(new Ack(ackNanos, sentNanos, receipt.offset(), receipt.term(), receipt.duplicate()));
   }
 

@@ -2,10 +2,10 @@ package io.millrace.tools.bench.failover;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.TopicDescription;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.Progress;

@@ -1,9 +1,9 @@
 package io.millrace.tools.bench.failover;
 
-import io.millrace.client.FsyncPolicy;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicDescription;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.tools.Calls;
 import io.millrace.tools.CommandFailure;
 import io.millrace.tools.ConnectOptions;

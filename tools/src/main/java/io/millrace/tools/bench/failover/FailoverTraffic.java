@@ -1,7 +1,7 @@
 package io.millrace.tools.bench.failover;
 
-import io.millrace.client.Producer;
-import io.millrace.client.Receipt;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Outcome;
 import io.millrace.tools.load.LoadRecords;
 import io.millrace.tools.load.LoadVerifier;
@@ -94,7 +94,7 @@ public final class FailoverTraffic implements AutoCloseable {
     }
   }
 
-  private void answer(long number, long sentNanos, CompletableFuture<Receipt> answer) {
+  private void answer(long number, long sentNanos, CompletableFuture<RecordMetadata> answer) {
     answer.whenComplete(
         (receipt, failure) -> {
           if (failure == null) {

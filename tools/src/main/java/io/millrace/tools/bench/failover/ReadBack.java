@@ -1,8 +1,8 @@
 package io.millrace.tools.bench.failover;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OffsetSpec;
 import io.millrace.client.TopicPartition;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;

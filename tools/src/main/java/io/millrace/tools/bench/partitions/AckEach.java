@@ -1,9 +1,9 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.tools.Waits;
 import io.millrace.tools.records.Outcomes;
 import java.time.Duration;
@@ -38,7 +38,7 @@ final class AckEach {
       for (TopicDescription.Partition partition : topic.partitions()) {
         send(
             producer,
-            ProducerRecord.of(topic.name(), VALUE).toPartition(partition.partition()),
+            ProducerRecord.of(topic.name(), VALUE).withPartition(partition.partition()),
             sent++,
             outcomes,
             lastNanos);
@@ -60,7 +60,7 @@ final class AckEach {
       int number,
       Outcomes outcomes,
       AtomicLong lastNanos) {
-    CompletableFuture<Receipt> answer = producer.send(record);
+    CompletableFuture<RecordMetadata> answer = producer.send(record);
     answer.whenComplete(
         (receipt, failure) -> {
           if (failure == null) {

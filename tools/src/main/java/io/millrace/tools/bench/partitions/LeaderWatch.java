@@ -1,6 +1,6 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.TopicDescription;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;

@@ -1,12 +1,12 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.client.Admin;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerConfig;
-import io.millrace.client.TopicDescription;
-import io.millrace.client.TopicSpec;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;

@@ -2,10 +2,10 @@ package io.millrace.tools.bench.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.FsyncPolicy;
-import io.millrace.client.Producer;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.Receipt;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.load.LoadRecords;
@@ -23,7 +23,7 @@ class FailoverTrafficTest {
 
   /** Acknowledges at once; while held, keeps records without an answer until flush. */
   private static final class FakeProducer implements Producer {
-    private final List<CompletableFuture<Receipt>> waiting = new ArrayList<>();
+    private final List<CompletableFuture<RecordMetadata>> waiting = new ArrayList<>();
     private boolean held;
     private ErrorCode failure;
     private long next;
@@ -43,8 +43,8 @@ class FailoverTrafficTest {
     }
 
     @Override
-    public synchronized CompletableFuture<Receipt> send(ProducerRecord record) {
-      var receipt = new CompletableFuture<Receipt>();
+    public synchronized CompletableFuture<RecordMetadata> send(ProducerRecord record) {
+      var receipt = new CompletableFuture<RecordMetadata>();
       if (held) {
         waiting.add(receipt);
       } else {
@@ -53,16 +53,17 @@ class FailoverTrafficTest {
       return receipt;
     }
 
-    private void answer(CompletableFuture<Receipt> receipt) {
+    private void answer(CompletableFuture<RecordMetadata> receipt) {
       if (failure != null) {
         receipt.completeExceptionally(new MillraceException(failure, "as told"));
       } else {
-        receipt.complete(new Receipt("t", 0, next++, 7, FsyncPolicy.ALWAYS, false));
+        receipt.complete(new RecordMetadata("t", 0, next++, 7, FsyncPolicy.ALWAYS, false));
       }
     }
 
     @Override
-    public CompletableFuture<Receipt> sendBlocking(ProducerRecord record, long maxBlockMillis) {
+    public CompletableFuture<RecordMetadata> sendBlocking(
+        ProducerRecord record, long maxBlockMillis) {
       throw new AssertionError("a full buffer must not slow the sending down");
     }
 

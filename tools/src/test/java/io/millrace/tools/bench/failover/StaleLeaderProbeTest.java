@@ -5,9 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Message;
-import io.millrace.client.FsyncPolicy;
-import io.millrace.client.ProducerRecord;
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.ApiKind;

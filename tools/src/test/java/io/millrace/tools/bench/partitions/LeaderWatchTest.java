@@ -2,8 +2,8 @@ package io.millrace.tools.bench.partitions;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.FsyncPolicy;
-import io.millrace.client.TopicDescription;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicDescription;
 import java.util.List;
 import java.util.UUID;
 import java.util.stream.IntStream;

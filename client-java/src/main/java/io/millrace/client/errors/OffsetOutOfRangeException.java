@@ -1,0 +1,46 @@
+package io.millrace.client.errors;
+
+import io.millrace.client.TopicPartition;
+import io.millrace.common.ErrorCode;
+
+/** The position is beyond the end of the log. */
+public final class OffsetOutOfRangeException extends PartitionException {
+
+  private static final long serialVersionUID = 1L;
+
+  private final long position;
+  private final long logStartOffset;
+  private final long highWatermark;
+
+  public OffsetOutOfRangeException(
+      TopicPartition partition, long position, long logStartOffset, long highWatermark) {
+    super(
+        ErrorCode.OFFSET_OUT_OF_RANGE,
+        partition,
+        "position "
+            + position
+            + " of "
+            + partition
+            + " is outside the log, which holds offsets "
+            + logStartOffset
+            + " to "
+            + highWatermark
+            + " (exclusive). Seek into that range",
+        null);
+    this.position = position;
+    this.logStartOffset = logStartOffset;
+    this.highWatermark = highWatermark;
+  }
+
+  public long position() {
+    return position;
+  }
+
+  public long logStartOffset() {
+    return logStartOffset;
+  }
+
+  public long highWatermark() {
+    return highWatermark;
+  }
+}

@@ -1,0 +1,23 @@
+package io.millrace.client.errors;
+
+import io.millrace.client.TopicPartition;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+
+/** What stops the reading of one partition until the application decides. */
+public abstract class PartitionException extends MillraceException {
+
+  private static final long serialVersionUID = 1L;
+
+  private final transient TopicPartition partition;
+
+  PartitionException(ErrorCode code, TopicPartition partition, String message, Throwable cause) {
+    super(code, message, cause);
+    this.partition = partition;
+  }
+
+  /** Null after deserialization. */
+  public TopicPartition partition() {
+    return partition;
+  }
+}

@@ -1,0 +1,45 @@
+package io.millrace.client.errors;
+
+import io.millrace.client.TopicPartition;
+import io.millrace.common.ErrorCode;
+
+/** Retention deleted records before they were read. Seek to {@link #logStartOffset} to go on. */
+public final class RecordsLostException extends PartitionException {
+
+  private static final long serialVersionUID = 1L;
+
+  private final long position;
+  private final long logStartOffset;
+  private final long recordsLost;
+
+  public RecordsLostException(
+      TopicPartition partition, long position, long logStartOffset, long recordsLost) {
+    super(
+        ErrorCode.OFFSET_OUT_OF_RANGE,
+        partition,
+        recordsLost
+            + " records of "
+            + partition
+            + " from offset "
+            + position
+            + " were deleted by retention before they were read; the log now starts at "
+            + logStartOffset
+            + ". Seek there to go on, or read with onLost SKIP",
+        null);
+    this.position = position;
+    this.logStartOffset = logStartOffset;
+    this.recordsLost = recordsLost;
+  }
+
+  public long position() {
+    return position;
+  }
+
+  public long logStartOffset() {
+    return logStartOffset;
+  }
+
+  public long recordsLost() {
+    return recordsLost;
+  }
+}

@@ -1,0 +1,28 @@
+package io.millrace.client.errors;
+
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
+
+/**
+ * The topic or partition does not exist: never created, or deleted meanwhile. The outcome is
+ * UNKNOWN only for records that may have been stored before the topic was deleted.
+ */
+public final class UnknownTopicException extends RequestFailedException {
+
+  private static final long serialVersionUID = 1L;
+
+  private final String topic;
+
+  public UnknownTopicException(String topic, String message) {
+    this(ErrorCode.UNKNOWN_TOPIC, topic, message, Outcome.NOT_DONE);
+  }
+
+  public UnknownTopicException(ErrorCode code, String topic, String message, Outcome outcome) {
+    super(code, message, outcome, null);
+    this.topic = topic;
+  }
+
+  public String topic() {
+    return topic;
+  }
+}

@@ -1,0 +1,107 @@
+package io.millrace.client.internal.network;
+
+import com.google.protobuf.Message;
+import com.google.protobuf.Parser;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.AlterTopicResponse;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.ClaimResponse;
+import io.millrace.protocol.message.CommitResponse;
+import io.millrace.protocol.message.CreateTopicResponse;
+import io.millrace.protocol.message.DecommissionResponse;
+import io.millrace.protocol.message.DeleteRecordsResponse;
+import io.millrace.protocol.message.DeleteTopicResponse;
+import io.millrace.protocol.message.FetchResponse;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.HelloResponse;
+import io.millrace.protocol.message.InitProducerIdResponse;
+import io.millrace.protocol.message.ListOffsetsResponse;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.NetworkFaultsResponse;
+import io.millrace.protocol.message.OffsetFetchResponse;
+import io.millrace.protocol.message.PartitionDigestsResponse;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.protocol.message.ProduceResponse;
+import io.millrace.protocol.message.ReassignResponse;
+import io.millrace.protocol.message.RebuildReplicaResponse;
+import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.protocol.message.ResponseContext;
+import java.util.function.Function;
+
+/** A kind of request with the type of its response. */
+public record Api<R extends Message>(
+    ApiKind kind, Parser<R> parser, Function<R, ResponseContext> context) {
+
+  public static final Api<HelloResponse> HELLO =
+      new Api<>(ApiKind.HELLO, HelloResponse.parser(), HelloResponse::getContext);
+  public static final Api<MetadataResponse> METADATA =
+      new Api<>(ApiKind.METADATA, MetadataResponse.parser(), MetadataResponse::getContext);
+  public static final Api<ProduceResponse> PRODUCE =
+      new Api<>(ApiKind.PRODUCE, ProduceResponse.parser(), ProduceResponse::getContext);
+  public static final Api<FetchResponse> FETCH =
+      new Api<>(ApiKind.FETCH, FetchResponse.parser(), FetchResponse::getContext);
+  public static final Api<ListOffsetsResponse> LIST_OFFSETS =
+      new Api<>(
+          ApiKind.LIST_OFFSETS, ListOffsetsResponse.parser(), ListOffsetsResponse::getContext);
+  public static final Api<InitProducerIdResponse> INIT_PRODUCER_ID =
+      new Api<>(
+          ApiKind.INIT_PRODUCER_ID,
+          InitProducerIdResponse.parser(),
+          InitProducerIdResponse::getContext);
+  public static final Api<CreateTopicResponse> CREATE_TOPIC =
+      new Api<>(
+          ApiKind.CREATE_TOPIC, CreateTopicResponse.parser(), CreateTopicResponse::getContext);
+  public static final Api<DeleteTopicResponse> DELETE_TOPIC =
+      new Api<>(
+          ApiKind.DELETE_TOPIC, DeleteTopicResponse.parser(), DeleteTopicResponse::getContext);
+  public static final Api<AlterTopicResponse> ALTER_TOPIC =
+      new Api<>(ApiKind.ALTER_TOPIC, AlterTopicResponse.parser(), AlterTopicResponse::getContext);
+  public static final Api<DeleteRecordsResponse> DELETE_RECORDS =
+      new Api<>(
+          ApiKind.DELETE_RECORDS,
+          DeleteRecordsResponse.parser(),
+          DeleteRecordsResponse::getContext);
+  public static final Api<BrokerStatusResponse> BROKER_STATUS =
+      new Api<>(
+          ApiKind.BROKER_STATUS, BrokerStatusResponse.parser(), BrokerStatusResponse::getContext);
+  public static final Api<GroupHeartbeatResponse> GROUP_HEARTBEAT =
+      new Api<>(
+          ApiKind.GROUP_HEARTBEAT,
+          GroupHeartbeatResponse.parser(),
+          GroupHeartbeatResponse::getContext);
+  public static final Api<ClaimResponse> CLAIM =
+      new Api<>(ApiKind.CLAIM, ClaimResponse.parser(), ClaimResponse::getContext);
+  public static final Api<CommitResponse> COMMIT =
+      new Api<>(ApiKind.COMMIT, CommitResponse.parser(), CommitResponse::getContext);
+  public static final Api<PartitionDigestsResponse> PARTITION_DIGESTS =
+      new Api<>(
+          ApiKind.PARTITION_DIGESTS,
+          PartitionDigestsResponse.parser(),
+          PartitionDigestsResponse::getContext);
+  public static final Api<PartitionSalvageResponse> PARTITION_SALVAGE =
+      new Api<>(
+          ApiKind.PARTITION_SALVAGE,
+          PartitionSalvageResponse.parser(),
+          PartitionSalvageResponse::getContext);
+  public static final Api<OffsetFetchResponse> OFFSET_FETCH =
+      new Api<>(
+          ApiKind.OFFSET_FETCH, OffsetFetchResponse.parser(), OffsetFetchResponse::getContext);
+  public static final Api<NetworkFaultsResponse> NETWORK_FAULTS =
+      new Api<>(
+          ApiKind.NETWORK_FAULTS,
+          NetworkFaultsResponse.parser(),
+          NetworkFaultsResponse::getContext);
+  public static final Api<ReassignResponse> REASSIGN =
+      new Api<>(ApiKind.REASSIGN, ReassignResponse.parser(), ReassignResponse::getContext);
+  public static final Api<DecommissionResponse> DECOMMISSION =
+      new Api<>(
+          ApiKind.DECOMMISSION, DecommissionResponse.parser(), DecommissionResponse::getContext);
+  public static final Api<RebuildReplicaResponse> REBUILD_REPLICA =
+      new Api<>(
+          ApiKind.REBUILD_REPLICA,
+          RebuildReplicaResponse.parser(),
+          RebuildReplicaResponse::getContext);
+  public static final Api<RecoverGroupResponse> RECOVER_GROUP =
+      new Api<>(
+          ApiKind.RECOVER_GROUP, RecoverGroupResponse.parser(), RecoverGroupResponse::getContext);
+}

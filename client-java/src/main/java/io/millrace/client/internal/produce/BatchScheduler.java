@@ -1,0 +1,236 @@
+package io.millrace.client.internal.produce;
+
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.ProducerConfig;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Goes round the lanes that have anything to send: what is due goes out, what is too old ends, what
+ * a silent broker holds is taken elsewhere.
+ *
+ * <p>Threads: the sender's.
+ */
+final class BatchScheduler {
+
+  private static final Logger LOG = LoggerFactory.getLogger(BatchScheduler.class);
+
+  /** An attempt without an answer for so long makes us ask who leads. */
+  private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+  /** Beyond the time for a connection and for an answer: then nobody tells of an attempt's end. */
+  private static final long LOST_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+  /** Delivery timeouts are looked at so often. */
+  private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+  private final ClientContext context;
+  private final ProducerConfig config;
+  private final MetadataCache metadata;
+  private final BatchOutcomes outcomes;
+  private final ProduceRequests requests;
+  private final ProducerIdSource producerId;
+  private final long deliveryTimeoutNanos;
+  private final long lostNanos;
+
+  private final List<PartitionQueue> active = new ArrayList<>();
+  private final Map<Integer, Long> throttledUntil = new HashMap<>();
+  private long nextExpiryNanos;
+  private int firstQueue;
+
+  /** Somebody must find out who leads. */
+  private boolean needsMetadata;
+
+  BatchScheduler(
+      ClientContext context,
+      ProducerConfig config,
+      BatchOutcomes outcomes,
+      ProduceRequests requests,
+      ProducerIdSource producerId) {
+    this.context = context;
+    this.config = config;
+    this.metadata = context.metadata();
+    this.outcomes = outcomes;
+    this.requests = requests;
+    this.producerId = producerId;
+    this.deliveryTimeoutNanos = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
+    this.lostNanos = TimeUnit.MILLISECONDS.toNanos(2L * config.requestTimeoutMillis()) + LOST_NANOS;
+  }
+
+  void add(PartitionQueue queue) {
+    active.add(queue);
+  }
+
+  List<PartitionQueue> active() {
+    return active;
+  }
+
+  /** Creation of the oldest undecided batch; NEVER when there is none. */
+  long oldestNanos() {
+    long oldest = Ticks.NEVER;
+    for (PartitionQueue queue : active) {
+      oldest = Math.min(oldest, Math.min(queue.state.oldestNanos(), queue.oldestNanos()));
+    }
+    return oldest;
+  }
+
+  /** Whether the last round missed a leader. */
+  boolean needsMetadata() {
+    return needsMetadata;
+  }
+
+  void removeIdle() {
+    active.removeIf(queue -> queue.state.idle() && queue.unregisterIfIdle());
+  }
+
+  void throttle(int broker, int millis) {
+    if (millis > 0) {
+      throttledUntil.put(broker, Ticks.now() + TimeUnit.MILLISECONDS.toNanos(millis));
+    }
+  }
+
+  private boolean isThrottled(int broker, long now) {
+    return !throttledUntil.isEmpty() && throttledUntil.getOrDefault(broker, 0L) > now;
+  }
+
+  /** Broker id, NO_LEADER when unknown. */
+  int leader(PartitionQueue queue) {
+    TopicView topic = metadata.view().topic(queue.topic());
+    return topic == null || !topic.id().equals(queue.topicId())
+        ? TopicView.NO_LEADER
+        : topic.leader(queue.partition());
+  }
+
+  /**
+   * One round.
+   *
+   * @param flushNanos batches begun until then do not wait for the linger time
+   * @return when the next is due
+   */
+  long runOnce(long now, long flushNanos) {
+    needsMetadata = false;
+    if (active.isEmpty()) {
+      return Ticks.NEVER;
+    }
+    expire(now);
+    long next = redirectStalled(now);
+    firstQueue = (firstQueue + 1) % active.size();
+    boolean more = true;
+    while (more) {
+      more = false;
+      for (int i = 0; i < active.size(); i++) {
+        more |= sendOne(active.get((firstQueue + i) % active.size()), now, flushNanos);
+      }
+      requests.sendAll(now);
+    }
+    for (int i = 0; i < active.size(); i++) {
+      next = Math.min(next, nextTime(active.get(i), now));
+    }
+    return next;
+  }
+
+  private void expire(long now) {
+    if (now < nextExpiryNanos) {
+      return;
+    }
+    nextExpiryNanos = now + EXPIRY_INTERVAL_NANOS;
+    long createdBefore = now - deliveryTimeoutNanos;
+    for (int i = 0; i < active.size(); i++) {
+      PartitionQueue queue = active.get(i);
+      if (queue.state.oldestWaitingNanos() < createdBefore) {
+        queue.state.waitingSinceBefore(createdBefore).forEach(outcomes::expired);
+      }
+      if (queue.oldestNanos() < createdBefore) {
+        queue.pollCreatedBefore(createdBefore).forEach(outcomes::expired);
+      }
+    }
+  }
+
+  /** A leader that is paused or cut off does not say NOT_LEADER: the metadata must. */
+  private long redirectStalled(long now) {
+    long next = Ticks.NEVER;
+    for (int i = 0; i < active.size(); i++) {
+      PartitionQueue queue = active.get(i);
+      long oldest = queue.state.oldestAttemptNanos();
+      if (oldest == Ticks.NEVER) {
+        continue;
+      }
+      if (now - oldest < STALL_NANOS) {
+        next = Math.min(next, oldest + STALL_NANOS);
+        continue;
+      }
+      needsMetadata = true;
+      queue.state.inFlightElsewhere(TopicView.NO_LEADER, now - lostNanos).forEach(outcomes::lost);
+      int leader = leader(queue);
+      if (metadata.view().broker(leader) != null) {
+        queue
+            .state
+            .inFlightElsewhere(leader, now - STALL_NANOS)
+            .forEach(batch -> outcomes.leaderMoved(batch, leader));
+      }
+    }
+    return next;
+  }
+
+  /** Adds the lane's next batch to a request; false when there is none now. */
+  private boolean sendOne(PartitionQueue queue, long now, long flushNanos) {
+    SequenceState state = queue.state;
+    int leader = leader(queue);
+    BrokerAddress address = metadata.view().broker(leader);
+    if (address == null) {
+      state.blocked("no leader is known for " + queue.topic() + "-" + queue.partition());
+      return false;
+    }
+    if (!context.connections().isWritable(address) || isThrottled(leader, now)) {
+      return false;
+    }
+    state.updateLeader(leader);
+    ProducerBatch batch;
+    try {
+      batch = state.next(now, flushNanos, config.maxInFlightPerPartition(), producerId.get());
+    } catch (UnbuildableBatchException e) {
+      LOG.error(
+          "a batch for {}-{} cannot be built", queue.topic(), queue.partition(), e.getCause());
+      outcomes.unbuildable(e.batch(), e.getCause());
+      return true;
+    }
+    if (batch == null) {
+      if (producerId.get() == SequenceState.NO_PRODUCER_ID && !producerId.failure().isEmpty()) {
+        state.blocked(producerId.failure());
+      }
+      return false;
+    }
+    requests.add(leader, address, batch, now);
+    return true;
+  }
+
+  private long nextTime(PartitionQueue queue, long now) {
+    SequenceState state = queue.state;
+    long oldest = Math.min(state.oldestWaitingNanos(), queue.oldestNanos());
+    long next =
+        oldest == Ticks.NEVER
+            ? Ticks.NEVER
+            : Math.max(oldest + deliveryTimeoutNanos + 1, nextExpiryNanos);
+    if (state.notBeforeNanos() > now) {
+      next = Math.min(next, state.notBeforeNanos());
+    }
+    int leader = leader(queue);
+    if (metadata.view().broker(leader) == null || state.suspectsLeader()) {
+      needsMetadata = true;
+    }
+    long due = queue.dueNanos();
+    if (due > now) {
+      next = Math.min(next, due);
+    }
+    return isThrottled(leader, now) ? Math.min(next, throttledUntil.get(leader)) : next;
+  }
+}

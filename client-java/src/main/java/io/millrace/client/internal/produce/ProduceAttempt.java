@@ -1,0 +1,33 @@
+package io.millrace.client.internal.produce;
+
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.ProduceResponse;
+import io.netty.buffer.ByteBuf;
+import java.util.List;
+
+/** One PRODUCE request on its way. Its end is handed to the sender thread. */
+final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
+
+  final int broker;
+  final List<ProducerBatch> batches;
+  final long sentNanos;
+  private final Sender sender;
+
+  ProduceAttempt(int broker, List<ProducerBatch> batches, long sentNanos, Sender sender) {
+    this.broker = broker;
+    this.batches = batches;
+    this.sentNanos = sentNanos;
+    this.sender = sender;
+  }
+
+  @Override
+  public void onResponse(ProduceResponse response, ByteBuf payload) {
+    sender.post(() -> sender.outcomes().onResponse(this, response));
+  }
+
+  @Override
+  public void onFailure(MillraceException failure) {
+    sender.post(() -> sender.outcomes().onFailure(this, failure));
+  }
+}

@@ -1,0 +1,113 @@
+package io.millrace.client.internal.produce;
+
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.message.ProduceBatch;
+import io.millrace.protocol.message.ProduceRequest;
+import io.netty.buffer.Unpooled;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Puts batches for the same broker into one PRODUCE request. At most one batch per partition is in
+ * a request, and a partition with failures has its own: a request is answered when its last batch
+ * is, and healthy partitions shall not wait for it.
+ *
+ * <p>Threads: the sender's.
+ */
+final class ProduceRequests {
+
+  /** More in one request would only delay the receipts of its first batches. */
+  private static final int MAX_REQUEST_BYTES = 2 << 20;
+
+  /** Room for frame and header in the broker's limit. */
+  private static final int HEADER_RESERVE_BYTES = 64 << 10;
+
+  private static final class OpenRequest {
+    final BrokerAddress address;
+    List<ProducerBatch> batches = new ArrayList<>();
+    int bytes;
+
+    OpenRequest(BrokerAddress address) {
+      this.address = address;
+    }
+  }
+
+  private final Sender sender;
+  private final ClientContext context;
+  private final ProducerConfig config;
+  private final Map<Integer, OpenRequest> open = new HashMap<>();
+
+  ProduceRequests(Sender sender, ClientContext context, ProducerConfig config) {
+    this.sender = sender;
+    this.context = context;
+    this.config = config;
+  }
+
+  void add(int broker, BrokerAddress address, ProducerBatch batch, long now) {
+    if (batch.queue.state.isRetrying()) {
+      send(broker, address, List.of(batch), now);
+      return;
+    }
+    OpenRequest request = open.computeIfAbsent(broker, b -> new OpenRequest(address));
+    if (!request.batches.isEmpty() && request.bytes + batch.bytes() > limit(address)) {
+      send(broker, address, request.batches, now);
+      request.batches = new ArrayList<>();
+      request.bytes = 0;
+    }
+    request.batches.add(batch);
+    request.bytes += batch.bytes();
+  }
+
+  private int limit(BrokerAddress address) {
+    int brokerLimit = context.connections().maxFrameBytes(address);
+    return brokerLimit == 0
+        ? MAX_REQUEST_BYTES
+        : Math.min(MAX_REQUEST_BYTES, brokerLimit - HEADER_RESERVE_BYTES);
+  }
+
+  void sendAll(long now) {
+    open.forEach((broker, request) -> send(broker, request.address, request.batches, now));
+    open.clear();
+  }
+
+  private void send(int broker, BrokerAddress address, List<ProducerBatch> batches, long now) {
+    long timeout = config.requestTimeoutMillis();
+    ByteBuffer[] payload = new ByteBuffer[batches.size()];
+    ProduceRequest.Builder request = ProduceRequest.newBuilder();
+    ProduceAttempt attempt = new ProduceAttempt(broker, batches, now, sender);
+    for (int i = 0; i < payload.length; i++) {
+      ProducerBatch batch = batches.get(i);
+      SequenceState state = batch.queue.state;
+      payload[i] = batch.built.duplicate();
+      request.addBatches(
+          ProduceBatch.newBuilder()
+              .setTopicId(batch.queue.topicId())
+              .setPartition(batch.queue.partition())
+              .setSize(batch.bytes())
+              .setCrc(BatchHeader.crc(batch.built, 0))
+              .setResume(state.resumes(batch)));
+      state.sent(batch, attempt);
+      long left = TimeUnit.NANOSECONDS.toMillis(sender.deliveryLeftNanos(batch, now));
+      timeout = Math.max(1, Math.min(timeout, left));
+    }
+    request.setContext(context.metadata().context(timeout));
+    context
+        .connections()
+        .send(
+            address,
+            broker,
+            Api.PRODUCE,
+            request.build(),
+            Unpooled.wrappedBuffer(payload),
+            timeout,
+            attempt);
+  }
+}

@@ -1,0 +1,168 @@
+package io.millrace.client.internal.produce;
+
+import io.millrace.client.errors.DeliveryTimeoutException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.ProducerConfig;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Topics that are not known yet, and topics that are gone.
+ *
+ * <p>Threads: the sender's.
+ */
+final class RouteResolver {
+
+  private final ClientContext context;
+  private final ProducerConfig config;
+  private final MetadataCache metadata;
+  private final MemoryBudget budget;
+  private final Map<String, TopicRoute> routes;
+  private final BatchOutcomes outcomes;
+  private final RecordAppender appender;
+  private final List<TopicRoute> unresolved = new ArrayList<>();
+
+  /** The view at the last look at all topics. */
+  private ClusterView checkedView;
+
+  /** A topic has something to send that had not at the last look. */
+  private boolean checkActive;
+
+  RouteResolver(
+      ClientContext context,
+      ProducerConfig config,
+      MemoryBudget budget,
+      Map<String, TopicRoute> routes,
+      BatchOutcomes outcomes,
+      RecordAppender appender) {
+    this.context = context;
+    this.config = config;
+    this.metadata = context.metadata();
+    this.budget = budget;
+    this.routes = routes;
+    this.outcomes = outcomes;
+    this.appender = appender;
+  }
+
+  void add(TopicRoute route) {
+    unresolved.add(route);
+  }
+
+  boolean allResolved() {
+    return unresolved.isEmpty();
+  }
+
+  /** Since when the oldest record waits for its topic; NEVER when none does. */
+  long oldestNanos() {
+    long oldest = Ticks.NEVER;
+    for (TopicRoute route : unresolved) {
+      oldest = Math.min(oldest, route.oldestNanos());
+    }
+    return oldest;
+  }
+
+  void resolve(long now) {
+    for (Iterator<TopicRoute> i = unresolved.iterator(); i.hasNext(); ) {
+      TopicRoute route = i.next();
+      TopicView view = metadata.view().topic(route.topic());
+      if (view != null && view.partitions() > 0) {
+        route.resolve(
+            view,
+            config,
+            budget,
+            (resolved, waiting) -> appender.appendWaiting(route, resolved, waiting));
+        i.remove();
+      } else if (isUnknown(route)) {
+        fail(route, "topic '" + route.topic() + "' does not exist; create it, or correct the name");
+        i.remove();
+      } else {
+        metadata.want(route.topic());
+        expire(route, now);
+        if (metadata.saidUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
+          fail(route, "topic '" + route.topic() + "' does not exist");
+          i.remove();
+        }
+      }
+    }
+  }
+
+  private boolean isUnknown(TopicRoute route) {
+    long enough = TimeUnit.MILLISECONDS.toNanos(context.config().unknownTopicMillis());
+    long oldest = route.oldestNanos();
+    return oldest != Ticks.NEVER && metadata.saidUnknownNanos(route.topic()) >= oldest + enough;
+  }
+
+  private void expire(TopicRoute route, long now) {
+    long timeout = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
+    for (TopicRoute.Waiting late : route.waitingSinceBefore(now - timeout)) {
+      outcomes.failWaiting(
+          late,
+          budget,
+          new DeliveryTimeoutException(
+              false,
+              "nothing is known of topic '"
+                  + route.topic()
+                  + "' after "
+                  + config.deliveryTimeoutMillis()
+                  + " ms; brokers: "
+                  + metadata.failures()));
+    }
+  }
+
+  /** Looks at topics with something to send even if the metadata has not changed. */
+  void checkAgain() {
+    checkActive = true;
+  }
+
+  /** Ends topics that were deleted. One made again under the same name is another one. */
+  void retireDeleted(List<PartitionQueue> active) {
+    ClusterView view = metadata.view();
+    if (view == checkedView && !checkActive) {
+      return;
+    }
+    checkActive = false;
+    if (view != checkedView) {
+      checkedView = view;
+      // Also those that nothing is sent to any more, or they would be kept for ever.
+      for (TopicRoute route : routes.values()) {
+        if (route.resolved() != null && view.topic(route.topic()) == null) {
+          fail(route, "topic '" + route.topic() + "' was deleted");
+        }
+      }
+    }
+    for (PartitionQueue queue : active) {
+      TopicRoute route = routes.get(queue.topic());
+      TopicRoute.Resolved resolved = route == null ? null : route.resolved();
+      if (resolved == null || !resolved.view().id().equals(queue.topicId())) {
+        continue;
+      }
+      TopicView topic = view.topic(queue.topic());
+      if (topic != null && !topic.id().equals(queue.topicId())) {
+        fail(route, "topic '" + queue.topic() + "' was deleted and created again");
+      }
+    }
+  }
+
+  private void fail(TopicRoute route, String text) {
+    routes.remove(route.topic(), route);
+    UnknownTopicException failure = new UnknownTopicException(route.topic(), text);
+    for (TopicRoute.Waiting waiting : route.retire()) {
+      outcomes.failWaiting(waiting, budget, failure);
+    }
+    TopicRoute.Resolved resolved = route.resolved();
+    if (resolved != null) {
+      for (PartitionQueue queue : resolved.queues()) {
+        queue.state.takeAll().forEach(batch -> outcomes.topicDeleted(batch, text));
+        queue.retire().forEach(batch -> outcomes.topicDeleted(batch, text));
+      }
+    }
+  }
+}

@@ -1,0 +1,296 @@
+package io.millrace.client.internal.produce;
+
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.Outcome;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The thread that sends a producer's batches: it closes them, gives them sequences, groups them by
+ * leader and decides what follows from every answer.
+ *
+ * <p>Owns: the state of all lanes with anything to send, the producer id. Being one thread, it
+ * needs no lock for them; answers and metadata changes reach it as events.
+ *
+ * <p>Threads: post, wake, register, flush, stop from any; everything else on the sender's own. It
+ * never blocks but for the wait until the next event or time; compression runs here, not on an
+ * event loop.
+ */
+final class Sender implements Runnable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Sender.class);
+
+  private static final long MAX_SLEEP_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  /** While a topic or leader is missing, metadata is asked for so often. */
+  private static final long METADATA_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+  private final ClientContext context;
+  private final MetadataCache metadata;
+  private final MemoryBudget budget;
+  private final Map<String, TopicRoute> routes;
+  private final long deliveryTimeoutNanos;
+  private final BatchOutcomes outcomes;
+  private final ProducerIdSource producerId;
+  private final BatchScheduler scheduler;
+  private final RouteResolver topics;
+  private final RecordAppender appender;
+  private final Thread thread;
+
+  private final ConcurrentLinkedQueue<Runnable> events = new ConcurrentLinkedQueue<>();
+  private final ConcurrentLinkedQueue<PartitionQueue> newQueues = new ConcurrentLinkedQueue<>();
+  private final ConcurrentLinkedQueue<TopicRoute> newRoutes = new ConcurrentLinkedQueue<>();
+  private final AtomicBoolean woken = new AtomicBoolean();
+  private volatile long sleepsUntilNanos = Ticks.NEVER;
+
+  /** From now on nothing new is taken; set before the last sweep, see {@link #finish}. */
+  private volatile boolean finished;
+
+  // Sender thread only.
+  private final List<FlushTicket> flushes = new ArrayList<>();
+  private long flushNanos = -1;
+  private long nextMetadataNanos;
+  private boolean stop;
+
+  /** Somebody waits until everything begun before a time is decided. */
+  private record FlushTicket(long untilNanos, CountDownLatch completed) {}
+
+  Sender(
+      ClientContext context,
+      ProducerConfig config,
+      MemoryBudget budget,
+      Map<String, TopicRoute> routes,
+      String name) {
+    this.context = context;
+    this.metadata = context.metadata();
+    this.budget = budget;
+    this.routes = routes;
+    this.deliveryTimeoutNanos = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
+    Backoff backoff = new Backoff(config.retryBackoffMillis(), config.retryBackoffMaxMillis());
+    this.outcomes =
+        new BatchOutcomes(
+            this, metadata, context.callbacks(), backoff, config.deliveryTimeoutMillis());
+    this.producerId = new ProducerIdSource(this, metadata, backoff, config.requestTimeoutMillis());
+    this.scheduler =
+        new BatchScheduler(
+            context, config, outcomes, new ProduceRequests(this, context, config), producerId);
+    this.appender = new RecordAppender(config, budget, metadata, routes, this);
+    this.topics = new RouteResolver(context, config, budget, routes, outcomes, appender);
+    this.thread = new Thread(this, name);
+    thread.setDaemon(true);
+  }
+
+  void start() {
+    thread.start();
+  }
+
+  RecordAppender appender() {
+    return appender;
+  }
+
+  BatchOutcomes outcomes() {
+    return outcomes;
+  }
+
+  BatchScheduler scheduler() {
+    return scheduler;
+  }
+
+  ProducerIdSource producerId() {
+    return producerId;
+  }
+
+  boolean isFinished() {
+    return finished;
+  }
+
+  long deliveryLeftNanos(ProducerBatch batch, long now) {
+    return batch.createdNanos + deliveryTimeoutNanos - now;
+  }
+
+  // ------------------------------------------------------------------------------ any thread
+
+  void post(Runnable event) {
+    events.add(event);
+    wake();
+  }
+
+  void wake() {
+    if (woken.compareAndSet(false, true)) {
+      LockSupport.unpark(thread);
+    }
+  }
+
+  /** A lane has its first batch; {@link #batchDue} follows. */
+  void register(PartitionQueue queue) {
+    newQueues.add(queue);
+  }
+
+  /** A route is about to be found by those who send; it is looked at again and again. */
+  void register(TopicRoute route) {
+    newRoutes.add(route);
+    wake();
+  }
+
+  /** A batch is due at that time; wakes the sender only if it would sleep longer. */
+  void batchDue(long dueNanos) {
+    if (dueNanos < sleepsUntilNanos) {
+      wake();
+    }
+  }
+
+  CountDownLatch flush() {
+    CountDownLatch completed = new CountDownLatch(1);
+    long now = Ticks.now();
+    post(
+        () -> {
+          flushes.add(new FlushTicket(now, completed));
+          flushNanos = Math.max(flushNanos, now);
+        });
+    return completed;
+  }
+
+  /** Fails what is left and ends the thread. */
+  void stop() {
+    post(() -> stop = true);
+  }
+
+  boolean join(long millis) throws InterruptedException {
+    thread.join(millis);
+    return !thread.isAlive();
+  }
+
+  // ------------------------------------------------------------------------------ sender thread
+
+  @Override
+  public void run() {
+    Runnable wakeup = this::wake;
+    metadata.addListener(wakeup);
+    context.connections().addWritableListener(wakeup);
+    try {
+      while (!stop) {
+        woken.set(false);
+        sleepsUntilNanos = Ticks.NEVER;
+        sleep(stepOrLog());
+      }
+    } finally {
+      metadata.removeListener(wakeup);
+      context.connections().removeWritableListener(wakeup);
+      finish();
+    }
+  }
+
+  private long stepOrLog() {
+    try {
+      return step();
+    } catch (RuntimeException | Error e) {
+      LOG.error("a round of sending failed; going on with the next", e);
+      return Ticks.now() + METADATA_RETRY_NANOS;
+    }
+  }
+
+  /**
+   * What happens after the last look at the queues wakes the thread: callers wake it while it says
+   * that it sleeps for ever, which it does until this point.
+   */
+  private void sleep(long untilNanos) {
+    long until = Math.min(untilNanos, Ticks.now() + MAX_SLEEP_NANOS);
+    sleepsUntilNanos = until;
+    if (stop || !newQueues.isEmpty() || !events.isEmpty()) {
+      return;
+    }
+    long nanos = until - Ticks.now();
+    if (nanos > 0 && !woken.get()) {
+      LockSupport.parkNanos(this, nanos);
+    }
+  }
+
+  /** Everything that can be done now; returns when there is more. */
+  private long step() {
+    runEvents();
+    for (TopicRoute route = newRoutes.poll(); route != null; route = newRoutes.poll()) {
+      topics.add(route);
+    }
+    long now = Ticks.now();
+    topics.resolve(now);
+    for (PartitionQueue queue = newQueues.poll(); queue != null; queue = newQueues.poll()) {
+      scheduler.add(queue);
+      topics.checkAgain();
+    }
+    topics.retireDeleted(scheduler.active());
+    long next = scheduler.active().isEmpty() ? Ticks.NEVER : producerId.requestIfMissing(now);
+    next = Math.min(next, scheduler.runOnce(now, flushNanos));
+    scheduler.removeIdle();
+    completeFlushes();
+    if (scheduler.needsMetadata() || !topics.allResolved()) {
+      next = Math.min(next, requestMetadata(now));
+    }
+    return next;
+  }
+
+  private void runEvents() {
+    for (Runnable event = events.poll(); event != null; event = events.poll()) {
+      event.run();
+    }
+  }
+
+  private long requestMetadata(long now) {
+    if (now >= nextMetadataNanos) {
+      nextMetadataNanos = now + METADATA_RETRY_NANOS;
+      metadata.refreshSoon();
+    }
+    return nextMetadataNanos;
+  }
+
+  private void completeFlushes() {
+    if (flushes.isEmpty()) {
+      return;
+    }
+    long oldestPending = Math.min(scheduler.oldestNanos(), topics.oldestNanos());
+    flushes.removeIf(
+        ticket -> {
+          boolean done = ticket.untilNanos() < oldestPending;
+          if (done) {
+            ticket.completed().countDown();
+          }
+          return done;
+        });
+  }
+
+  /** No record may be left in a lane or route without an answer. */
+  private void finish() {
+    finished = true;
+    runEvents();
+    for (TopicRoute route : List.copyOf(routes.values())) {
+      ClientClosedException failure =
+          new ClientClosedException(
+              "the producer was closed before topic '" + route.topic() + "' was known",
+              Outcome.NOT_DONE);
+      for (TopicRoute.Waiting waiting : route.retire()) {
+        outcomes.failWaiting(waiting, budget, failure);
+      }
+      TopicRoute.Resolved resolved = route.resolved();
+      if (resolved != null) {
+        for (PartitionQueue queue : resolved.queues()) {
+          queue.state.takeAll().forEach(outcomes::closed);
+          queue.retire().forEach(outcomes::closed);
+        }
+      }
+    }
+    runEvents();
+    flushes.forEach(ticket -> ticket.completed().countDown());
+  }
+}

@@ -1,0 +1,53 @@
+package io.millrace.client.producer;
+
+import java.security.SecureRandom;
+import java.util.UUID;
+
+/**
+ * UUIDs of version 7 (RFC 9562): 48 bits of milliseconds, then a counter and random bits, so that
+ * ids made one after the other in one process also sort one after the other.
+ *
+ * <pre>
+ *   0                47 48    51 52          63 64 65 66                127
+ *   | unix time in ms  | 0111   | counter      | 10  | random             |
+ * </pre>
+ *
+ * <p>Threads: any.
+ */
+public final class MessageIds {
+
+  private static final int COUNTER_BITS = 12;
+  private static final int COUNTER_MAX = (1 << COUNTER_BITS) - 1;
+  private static final long VERSION = 0x7000L;
+  private static final long VARIANT = 0x8000_0000_0000_0000L;
+  private static final long RANDOM_MASK = 0x3fff_ffff_ffff_ffffL;
+
+  private static final SecureRandom RANDOM = new SecureRandom();
+
+  private static long lastMillis;
+  private static int counter;
+
+  private MessageIds() {}
+
+  public static UUID next() {
+    return next(System.currentTimeMillis(), RANDOM.nextLong());
+  }
+
+  public static synchronized UUID next(long nowMillis, long random) {
+    if (nowMillis > lastMillis) {
+      lastMillis = nowMillis;
+      // The upper half is left for ids of the same millisecond.
+      counter = (int) (random >>> 53);
+    } else if (++counter > COUNTER_MAX) {
+      // More ids than the counter holds, or a clock that went back: borrow the next millisecond.
+      lastMillis++;
+      counter = 0;
+    }
+    return new UUID(lastMillis << 16 | VERSION | counter, VARIANT | random & RANDOM_MASK);
+  }
+
+  /** When an id of this version was made. */
+  public static long millis(UUID id) {
+    return id.getMostSignificantBits() >>> 16;
+  }
+}

@@ -1,0 +1,125 @@
+package io.millrace.client.producer;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.protocol.batch.RecordHeader;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The headers that every application needs sooner or later, under one name each. All are optional;
+ * on the wire they are text.
+ *
+ * @param messageId of this message alone, see {@link MessageIds}: what a receiver that must act
+ *     once remembers
+ * @param correlationId the same in all messages that follow from one another
+ * @param causationId messageId of the message that led to this one
+ * @param type what the value is, for instance {@code OrderPlaced}
+ * @param entityVersion of the thing that the key names, after this message
+ * @param occurredAtMillis when that happened of which the message tells, since 1970
+ * @param origin who sent it first: application or place
+ */
+public record StandardHeaders(
+    String messageId,
+    String correlationId,
+    String causationId,
+    String type,
+    Long entityVersion,
+    Long occurredAtMillis,
+    String origin) {
+
+  public static final String MESSAGE_ID = "message-id";
+  public static final String CORRELATION_ID = "correlation-id";
+  public static final String CAUSATION_ID = "causation-id";
+  public static final String TYPE = "type";
+  public static final String ENTITY_VERSION = "entity-version";
+  public static final String OCCURRED_AT = "occurred-at";
+  public static final String ORIGIN = "origin";
+
+  /** Of a message that follows from no other: its id is also its correlation id. */
+  public static StandardHeaders first(String type) {
+    String id = MessageIds.next().toString();
+    return new StandardHeaders(id, id, null, type, null, System.currentTimeMillis(), null);
+  }
+
+  /** Of a message that follows from this one. */
+  public static StandardHeaders causedBy(ConsumerRecord<?, ?> cause, String type) {
+    StandardHeaders of = of(cause.headers());
+    String id = MessageIds.next().toString();
+    String correlation = of.correlationId != null ? of.correlationId : of.messageId;
+    return new StandardHeaders(
+        id,
+        correlation != null ? correlation : id,
+        of.messageId,
+        type,
+        null,
+        System.currentTimeMillis(),
+        null);
+  }
+
+  /** What is there of them; a number that is none is left out. */
+  public static StandardHeaders of(List<RecordHeader> headers) {
+    return new StandardHeaders(
+        text(headers, MESSAGE_ID),
+        text(headers, CORRELATION_ID),
+        text(headers, CAUSATION_ID),
+        text(headers, TYPE),
+        number(headers, ENTITY_VERSION),
+        number(headers, OCCURRED_AT),
+        text(headers, ORIGIN));
+  }
+
+  public StandardHeaders withEntityVersion(long entityVersion) {
+    return new StandardHeaders(
+        messageId, correlationId, causationId, type, entityVersion, occurredAtMillis, origin);
+  }
+
+  public StandardHeaders withOccurredAt(long occurredAtMillis) {
+    return new StandardHeaders(
+        messageId, correlationId, causationId, type, entityVersion, occurredAtMillis, origin);
+  }
+
+  public StandardHeaders withOrigin(String origin) {
+    return new StandardHeaders(
+        messageId, correlationId, causationId, type, entityVersion, occurredAtMillis, origin);
+  }
+
+  public List<RecordHeader> toHeaders() {
+    List<RecordHeader> headers = new ArrayList<>();
+    add(headers, MESSAGE_ID, messageId);
+    add(headers, CORRELATION_ID, correlationId);
+    add(headers, CAUSATION_ID, causationId);
+    add(headers, TYPE, type);
+    add(headers, ENTITY_VERSION, entityVersion);
+    add(headers, OCCURRED_AT, occurredAtMillis);
+    add(headers, ORIGIN, origin);
+    return headers;
+  }
+
+  public static void add(List<RecordHeader> headers, String name, Object value) {
+    if (value != null) {
+      headers.add(new RecordHeader(name, value.toString().getBytes(UTF_8)));
+    }
+  }
+
+  /** The last header of that name; null = there is none, or it has no value. */
+  public static String text(List<RecordHeader> headers, String name) {
+    for (int i = headers.size() - 1; i >= 0; i--) {
+      if (headers.get(i).key().equals(name)) {
+        byte[] value = headers.get(i).value();
+        return value == null ? null : new String(value, UTF_8);
+      }
+    }
+    return null;
+  }
+
+  public static Long number(List<RecordHeader> headers, String name) {
+    String text = text(headers, name);
+    try {
+      return text == null ? null : Long.valueOf(text);
+    } catch (NumberFormatException e) {
+      return null;
+    }
+  }
+}

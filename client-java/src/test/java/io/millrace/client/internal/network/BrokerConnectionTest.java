@@ -1,0 +1,240 @@
+package io.millrace.client.internal.network;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.Message;
+import io.millrace.client.ClientConfig;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.FrameDecoder;
+import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.FetchResponse;
+import io.millrace.protocol.message.HelloResponse;
+import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.MetadataResponse;
+import io.netty.buffer.AbstractByteBufAllocator;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufAllocator;
+import io.netty.buffer.Unpooled;
+import io.netty.channel.embedded.EmbeddedChannel;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** A connection without a socket, whose timers run when the test says so. */
+@Timeout(30)
+class BrokerConnectionTest {
+
+  private static final int PART_BYTES = 1_000;
+
+  private final EmbeddedChannel channel = new EmbeddedChannel();
+  private final BrokerConnection connection =
+      new BrokerConnection(
+          new BrokerAddress("localhost", 1),
+          ClientConfig.of("localhost:1"),
+          new ClusterIdentity(),
+          (address, loop, handler) -> {
+            channel.pipeline().addLast(new FrameDecoder(() -> 1 << 20)).addLast(handler);
+            return loop.newSucceededFuture(channel);
+          },
+          channel.eventLoop(),
+          () -> {});
+
+  /** What became of the requests, in this order. */
+  private final List<String> outcomes = new ArrayList<>();
+
+  private int correlation;
+
+  @BeforeEach
+  void connect() {
+    connection.open();
+    channel.runPendingTasks();
+    HelloResponse hello =
+        HelloResponse.newBuilder()
+            .setClusterId("c")
+            .setBrokerId(1)
+            .setMinVersion(1)
+            .setMaxVersion(1)
+            .build();
+    channel.writeInbound(responseFrame(Api.HELLO, ++correlation, hello, 0));
+    assertThat(connection.isReady()).isTrue();
+  }
+
+  @AfterEach
+  void close() {
+    channel.finishAndReleaseAll();
+  }
+
+  private static ByteBuf responseFrame(
+      Api<?> api, int correlation, Message header, int payloadBytes) {
+    ByteBuf frame =
+        Frames.encode(
+            Unpooled.buffer().alloc(),
+            api.kind(),
+            true,
+            correlation,
+            header,
+            Unpooled.wrappedBuffer(new byte[payloadBytes]));
+    try {
+      return Unpooled.copiedBuffer(frame);
+    } finally {
+      frame.release();
+    }
+  }
+
+  private int fetch(String name, long timeoutMillis) {
+    return send(Api.FETCH, FetchRequest.getDefaultInstance(), name, timeoutMillis);
+  }
+
+  private <R extends Message> int send(
+      Api<R> api, Message request, String name, long timeoutMillis) {
+    ResponseHandler<R> response =
+        new ResponseHandler<>() {
+          @Override
+          public void onResponse(R response, ByteBuf payload) {
+            outcomes.add(name + " answered");
+          }
+
+          @Override
+          public void onFailure(MillraceException failure) {
+            outcomes.add(name + " " + failure.code());
+          }
+        };
+    connection.send(new PendingRequest<>(api, request, null, timeoutMillis, 0, response));
+    channel.runPendingTasks();
+    return ++correlation;
+  }
+
+  private static ByteBuf large(int correlation) {
+    return responseFrame(
+        Api.FETCH, correlation, FetchResponse.getDefaultInstance(), 4 * PART_BYTES);
+  }
+
+  @Test
+  void aLargeAnswerOverASlowLinkIsWaitedForAndOnlyWhatBringsRecords() {
+    ByteBuf first = large(fetch("first", 60_000));
+    ByteBuf second = large(fetch("second", 60_000));
+    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "other", 60_000);
+    await().until(() -> connection.isSilent(TimeUnit.MILLISECONDS.toNanos(300)));
+    channel.freezeTime();
+    for (int i = 0; i < 3; i++) {
+      channel.writeInbound(first.readRetainedSlice(PART_BYTES));
+      channel.advanceTimeBy(61, TimeUnit.SECONDS);
+      channel.runPendingTasks();
+    }
+    assertThat(outcomes).containsExactly("other " + ErrorCode.REQUEST_TIMEOUT);
+    channel.writeInbound(first, second);
+    assertThat(outcomes).endsWith("first answered", "second answered");
+    assertThat(channel.isOpen()).isTrue();
+  }
+
+  /**
+   * A fetch, a heartbeat or a batch that nobody hears of again would stop its consumer for good.
+   */
+  @Test
+  void aRequestThatFindsNoMemoryFailsAndCanBeSentAgain() {
+    ByteBufAllocator memory = channel.alloc();
+    channel
+        .config()
+        .setAllocator(
+            new AbstractByteBufAllocator(true) {
+              @Override
+              protected ByteBuf newHeapBuffer(int initialCapacity, int maxCapacity) {
+                throw new OutOfMemoryError("expected by the test");
+              }
+
+              @Override
+              protected ByteBuf newDirectBuffer(int initialCapacity, int maxCapacity) {
+                throw new OutOfMemoryError("expected by the test");
+              }
+
+              @Override
+              public boolean isDirectBufferPooled() {
+                return false;
+              }
+            });
+    fetch("early", 60_000);
+    assertThat(outcomes).containsExactly("early " + ErrorCode.UNREACHABLE);
+    channel.config().setAllocator(memory);
+    channel.writeInbound(large(fetch("late", 60_000)));
+    assertThat(outcomes).endsWith("late answered");
+  }
+
+  @Test
+  void aConnectionThatFallsSilentWithinAnAnswerIsClosed() {
+    ByteBuf response = large(fetch("one", 1_000));
+    channel.writeInbound(response.readRetainedSlice(PART_BYTES));
+    response.release();
+    await()
+        .until(
+            () -> {
+              channel.runPendingTasks();
+              return !channel.isOpen();
+            });
+    assertThat(outcomes).containsExactly("one " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  /** With timeouts below a second each is too short to say it alone. */
+  @Test
+  void aConnectionOnWhichSeveralShortRequestsFindNoAnswerIsClosed() {
+    List<Integer> sent = new ArrayList<>();
+    await()
+        .until(
+            () -> {
+              if (outcomes.size() == sent.size()) {
+                sent.add(send(Api.METADATA, MetadataRequest.getDefaultInstance(), "short", 100));
+              }
+              channel.runPendingTasks();
+              return !channel.isOpen();
+            });
+    assertThat(outcomes).containsOnly("short " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  /** A refresh of the metadata that nobody hears of again would be the client's last. */
+  @Test
+  void anAnswerThatFindsNoMemoryFailsItsRequest() {
+    Api<MetadataResponse> api =
+        new Api<>(
+            ApiKind.METADATA,
+            MetadataResponse.parser(),
+            response -> {
+              throw new InternalError("expected by the test");
+            });
+    int sent = send(api, MetadataRequest.getDefaultInstance(), "one", 60_000);
+    channel.writeInbound(responseFrame(api, sent, MetadataResponse.getDefaultInstance(), 0));
+    assertThat(outcomes).containsExactly("one " + ErrorCode.DISCONNECTED);
+    assertThat(channel.isOpen()).isFalse();
+  }
+
+  /** As when a thread is needed to look up the host name, and there is none for a moment. */
+  @Test
+  void aConnectThatFindsNoThreadIsTriedAgain() {
+    List<BrokerAddress> tries = new ArrayList<>();
+    BrokerConnection other =
+        new BrokerConnection(
+            new BrokerAddress("localhost", 2),
+            ClientConfig.of("localhost:2"),
+            new ClusterIdentity(),
+            (address, loop, handler) -> {
+              tries.add(address);
+              throw new InternalError("expected by the test");
+            },
+            channel.eventLoop(),
+            () -> {});
+    await()
+        .until(
+            () -> {
+              other.open();
+              channel.runPendingTasks();
+              return tries.size() == 3;
+            });
+    assertThat(other.lastFailure()).isEqualTo("expected by the test");
+  }
+}

@@ -1,0 +1,51 @@
+package io.millrace.client.internal.produce;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+
+class PartitionQueueTest {
+
+  private final List<PartitionQueue> registered = new ArrayList<>();
+  private final PartitionQueue queue =
+      new PartitionQueue(
+          "t",
+          ByteString.EMPTY,
+          0,
+          1_000,
+          new ProducerConfig().withLingerMillis(0),
+          new MemoryBudget(Long.MAX_VALUE),
+          registered::add);
+
+  private void append() {
+    queue.append(
+        ProducerRecord.of("t", new byte[10]),
+        10,
+        0,
+        Ticks.now(),
+        new CompletableFuture<>(),
+        true,
+        false);
+  }
+
+  /** Whoever appends to a batch may flush at once, also before the thread that began it goes on. */
+  @Test
+  void theSenderHasALaneAsSoonAsItHasABatch() {
+    append();
+    assertThat(registered).containsExactly(queue);
+    append();
+    assertThat(queue.unregisterIfIdle()).isFalse();
+    assertThat(registered).hasSize(1);
+    assertThat(queue.pollDue(Ticks.now(), Ticks.now())).isNotNull();
+    assertThat(queue.unregisterIfIdle()).isTrue();
+    append();
+    assertThat(registered).hasSize(2);
+  }
+}

@@ -1,0 +1,159 @@
+package io.millrace.client.internal.produce;
+
+import static io.millrace.client.Records.get;
+import static io.millrace.client.Records.to;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.client.ClientConfig;
+import io.millrace.client.fake.FakeCluster;
+import io.millrace.client.fake.Fault;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.network.Connections;
+import io.millrace.client.internal.util.CallbackExecutor;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.RecordMetadata;
+import io.millrace.protocol.frame.ApiKind;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** The sender with brokers, and with a look at what it keeps. */
+@Timeout(30)
+class SenderTest {
+
+  /** Lets a test do something as soon as a route can be found. */
+  private static final class Routes extends ConcurrentHashMap<String, TopicRoute> {
+    private static final long serialVersionUID = 1;
+    private transient Runnable onNew = () -> {};
+
+    private void added() {
+      Runnable task = onNew;
+      onNew = () -> {};
+      task.run();
+    }
+
+    @Override
+    public TopicRoute putIfAbsent(String topic, TopicRoute route) {
+      TopicRoute before = super.putIfAbsent(topic, route);
+      added();
+      return before;
+    }
+
+    @Override
+    public TopicRoute computeIfAbsent(
+        String topic, Function<? super String, ? extends TopicRoute> make) {
+      TopicRoute route = super.computeIfAbsent(topic, make);
+      added();
+      return route;
+    }
+  }
+
+  private final FakeCluster cluster = new FakeCluster(1);
+  private final Routes routes = new Routes();
+  private ClientContext context;
+  private Sender sender;
+
+  @BeforeEach
+  void start() {
+    ClientConfig config = new ClientConfig(cluster.bootstrap());
+    Connections connections = new Connections(config);
+    context =
+        new ClientContext(
+            config,
+            connections,
+            new MetadataCache(config, connections),
+            new CallbackExecutor("test"));
+    ProducerConfig producer = new ProducerConfig();
+    MemoryBudget budget = new MemoryBudget(producer.bufferBytes());
+    sender = new Sender(context, producer, budget, routes, "test-sender");
+    sender.start();
+  }
+
+  @AfterEach
+  void stop() throws Exception {
+    sender.stop();
+    assertThat(sender.join(10_000)).isTrue();
+    context.metadata().close();
+    context.connections().close();
+    context.callbacks().close(10_000);
+    cluster.close();
+  }
+
+  private CompletableFuture<RecordMetadata> send(String topic) {
+    CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
+    sender.appender().append(to(topic, 0, "v"), future);
+    return future;
+  }
+
+  /** A second thread finds the new topic's route, sends there and flushes. */
+  @Test
+  void aFlushWaitsForRecordsInARouteThatAnotherThreadIsAboutToMake() {
+    cluster.createTopic("t", 1);
+    CompletableFuture<Void> second = new CompletableFuture<>();
+    routes.onNew =
+        () ->
+            second
+                .completeAsync(
+                    () -> {
+                      send("t");
+                      awaitFlush();
+                      assertThat(cluster.values("t", 0)).isNotEmpty();
+                      return null;
+                    })
+                .join();
+    get(send("t"));
+    assertThat(second).isCompleted();
+  }
+
+  private void awaitFlush() {
+    try {
+      sender.flush().await();
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  /** A service that makes a topic for each job must not keep them all. */
+  @Test
+  void nothingIsKeptOfDeletedTopics() {
+    for (int i = 0; i < 3; i++) {
+      cluster.createTopic("job-" + i, 1);
+      get(send("job-" + i));
+    }
+    assertThat(routes).hasSize(3);
+    cluster.deleteTopic("job-0");
+    cluster.deleteTopic("job-2");
+    context.metadata().refresh().join();
+    await().untilAsserted(() -> assertThat(routes).containsOnlyKeys("job-1"));
+  }
+
+  /** Without an end of its attempt a batch would neither be sent again nor expire. */
+  @Test
+  void aBatchIsSentAgainWhenNothingIsEverHeardOfItsAttempt() {
+    cluster.createTopic("t", 1);
+    cluster.script(
+        (broker, kind, request) ->
+            cluster.seen(ApiKind.PRODUCE).size() == 1 ? new Fault.Silence(false) : Fault.NONE);
+    CompletableFuture<RecordMetadata> sent = send("t");
+    await().until(() -> !cluster.seen(ApiKind.PRODUCE).isEmpty());
+    sender.post(
+        () -> {
+          SequenceState queue = sender.scheduler().active().get(0).state;
+          for (ProducerBatch batch : queue.inFlightElsewhere(TopicView.NO_LEADER, Ticks.NEVER)) {
+            long longAgo = Ticks.now() - TimeUnit.HOURS.toNanos(1);
+            batch.attempt = new ProduceAttempt(1, List.of(batch), longAgo, sender);
+          }
+        });
+    assertThat(get(sent).offset()).isZero();
+  }
+}
