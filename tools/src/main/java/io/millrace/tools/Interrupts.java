@@ -1,5 +1,6 @@
 package io.millrace.tools;
 
+import io.millrace.tools.cli.Formats;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -23,7 +24,7 @@ public final class Interrupts implements AutoCloseable {
                 Runtime.getRuntime().halt(root.ended().get(graceMillis, TimeUnit.MILLISECONDS));
               } catch (TimeoutException | ExecutionException e) {
                 // The process ends all the same, with the code of its signal.
-                root.progress().step("did not end in " + Words.millis(graceMillis));
+                root.progress().step("did not end in " + Formats.millis(graceMillis));
               } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
               }

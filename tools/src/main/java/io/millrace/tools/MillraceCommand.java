@@ -1,12 +1,19 @@
 package io.millrace.tools;
 
 import io.millrace.tools.bench.BenchCommand;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ErrorReporter;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Terminal;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.dlq.DlqCommand;
+import io.millrace.tools.fault.LoadCommand;
 import io.millrace.tools.group.GroupCommand;
-import io.millrace.tools.load.LoadCommand;
 import io.millrace.tools.local.BrokerCommand;
 import io.millrace.tools.local.ClusterCommand;
-import io.millrace.tools.local.ClusterHome;
 import io.millrace.tools.log.LogCommand;
 import io.millrace.tools.partition.PartitionCommand;
 import io.millrace.tools.partition.ReplicaCommand;
@@ -71,7 +78,7 @@ public final class MillraceCommand implements Runnable {
       paramLabel = "FORM",
       scope = ScopeType.INHERIT,
       description = "Form of the output: ${COMPLETION-CANDIDATES}. Default: table")
-  private Output.Form outputForm = Output.Form.table;
+  private Output.Format outputForm = Output.Format.table;
 
   @Option(
       names = "--quiet",
@@ -106,7 +113,8 @@ public final class MillraceCommand implements Runnable {
 
   public ClusterHome home() {
     if (homeOption != null && homeOption.toString().isBlank()) {
-      throw new UsageFailure("--home is empty; name a directory, or leave it out for the default");
+      throw new UsageException(
+          "--home is empty; name a directory, or leave it out for the default");
     }
     return new ClusterHome(ClusterHome.locate(homeOption, terminal.environment()));
   }
@@ -154,7 +162,7 @@ public final class MillraceCommand implements Runnable {
     if (code == ExitCodes.OK && lost != null) {
       code =
           errors.report(
-              new CommandFailure("standard output cannot be written: " + lost.getMessage()),
+              new CommandException("standard output cannot be written: " + lost.getMessage()),
               commandLine.getCommandName());
     }
     root.ended.complete(code);

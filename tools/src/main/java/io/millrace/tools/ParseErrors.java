@@ -18,7 +18,7 @@ import picocli.CommandLine.UnmatchedArgumentException;
  * what is meant. Pure: made from picocli's exceptions, whose own texts name positions and Java
  * types.
  */
-final class ParseErrors {
+public final class ParseErrors {
   private static final int MOST_CHARS = 80;
   private static final String INVALID = "Invalid value for ";
   private static final String NO_VALUE = "Missing required parameter for option";
@@ -26,7 +26,7 @@ final class ParseErrors {
 
   private ParseErrors() {}
 
-  static String line(ParameterException failure) {
+  public static String line(ParameterException failure) {
     if (failure instanceof UnmatchedArgumentException unmatched) {
       return unmatched(unmatched);
     }

@@ -2,6 +2,7 @@ package io.millrace.tools;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;

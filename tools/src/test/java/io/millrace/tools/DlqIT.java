@@ -19,6 +19,7 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
 import java.nio.file.Path;

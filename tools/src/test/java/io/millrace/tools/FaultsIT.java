@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,5 +1,6 @@
 package io.millrace.tools;
 
+import io.millrace.tools.cli.Terminal;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;

@@ -7,18 +7,18 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.Interrupts;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
 import io.millrace.tools.bench.failover.FailoverCommand;
 import io.millrace.tools.bench.partitions.PartitionsCommand;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.ProducerOptions;
 import io.millrace.tools.topic.TopicSettingsOptions;
 import io.millrace.tools.topic.Topics;
@@ -82,10 +82,10 @@ public final class BenchCommand implements Runnable {
 
     final SteadyWindow window(long records) {
       if (!(warmUp >= 0 && warmUp < 1)) {
-        throw new UsageFailure("--warm-up " + warmUp + " is not in 0 to below 1");
+        throw new UsageException("--warm-up " + warmUp + " is not in 0 to below 1");
       }
       if (records < 1) {
-        throw new UsageFailure("--records " + records + " is below 1");
+        throw new UsageException("--records " + records + " is below 1");
       }
       return new SteadyWindow((long) (records * warmUp));
     }
@@ -94,8 +94,8 @@ public final class BenchCommand implements Runnable {
     static void requireAll(SteadyWindow window, long records) {
       long done = window.doneSoFar();
       if (done < records) {
-        throw new SignalFailure(
-            "after " + Words.count(done) + " of " + Words.count(records, "record"));
+        throw new SignalException(
+            "after " + Formats.count(done) + " of " + Formats.count(records, "record"));
       }
     }
 
@@ -160,10 +160,10 @@ public final class BenchCommand implements Runnable {
       producerOptions.requireSense();
       SteadyWindow window = window(records);
       if (size < 0 || size > 16 * 1024 * 1024) {
-        throw new UsageFailure("--size " + size + " is not in 0 to 16777216 bytes");
+        throw new UsageException("--size " + size + " is not in 0 to 16777216 bytes");
       }
       if (rate < 0) {
-        throw new UsageFailure("--rate " + rate + " is below 0; leave it out for full speed");
+        throw new UsageException("--rate " + rate + " is below 0; leave it out for full speed");
       }
       var values = new Values(Math.toIntExact(size));
       try (MillraceClient client = connect.connect(root)) {
@@ -201,7 +201,7 @@ public final class BenchCommand implements Runnable {
         fields.put("valueBytes", size);
         fields.put("partitions", target.partitions().size());
         fields.put("replicas", target.replicas());
-        fields.put("fsync", Words.of(target.fsync()));
+        fields.put("fsync", Formats.of(target.fsync()));
         fields.put("batchBytes", producerOptions.batchBytes());
         fields.put("lingerMillis", producerOptions.linger().toMillis());
         fields.put("compression", producerOptions.compression().toString());
@@ -209,8 +209,8 @@ public final class BenchCommand implements Runnable {
         fields.put("errors", bench.outcomes().failureRows());
         root.output().fields(fields);
         if (result.failed() > 0) {
-          throw new CommandFailure(
-              Words.count(result.failed(), "record")
+          throw new CommandException(
+              Formats.count(result.failed(), "record")
                   + " failed, so the figures are not those of a healthy cluster");
         }
         requireAll(window, records);
@@ -244,7 +244,7 @@ public final class BenchCommand implements Runnable {
         window(records);
       }
       if (prefetch < 1) {
-        throw new UsageFailure("--prefetch " + prefetch + " is below 1; give at least 1");
+        throw new UsageException("--prefetch " + prefetch + " is below 1; give at least 1");
       }
       try (MillraceClient client = connect.connect(root)) {
         List<TopicPartition> partitions =
@@ -254,11 +254,11 @@ public final class BenchCommand implements Runnable {
         long there = count(client, partitions);
         long wanted = records == null ? there : records;
         if (wanted > there || there == 0) {
-          throw new CommandFailure(
+          throw new CommandException(
               "topic "
                   + topic
                   + " has "
-                  + Words.count(there, "record")
+                  + Formats.count(there, "record")
                   + (records == null ? "" : ", fewer than --records " + records)
                   + "; fill it with: bin/millrace bench produce "
                   + topic);

@@ -2,9 +2,9 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
 import java.time.Duration;
 import java.util.List;
 
@@ -43,23 +43,23 @@ final class ConsumeBench {
       if (!polled.isEmpty()) {
         lastRecordNanos = now;
       } else if (now - lastRecordNanos >= idleLimit.toNanos()) {
-        throw new CommandFailure(
+        throw new CommandException(
             "no record for "
-                + Words.millis(idleLimit.toMillis())
+                + Formats.millis(idleLimit.toMillis())
                 + " after "
-                + Words.count(read)
+                + Formats.count(read)
                 + " of "
-                + Words.count(records)
+                + Formats.count(records)
                 + "; "
                 + reader.health().lines().findFirst().orElse("no further facts"));
       }
       if (progress.due()) {
         progress.show(
-            Words.count(read)
+            Formats.count(read)
                 + " of "
-                + Words.count(records)
+                + Formats.count(records)
                 + " read, "
-                + Words.count(Math.round(read / Math.max((now - startNanos) / 1e9, 1e-3)))
+                + Formats.count(Math.round(read / Math.max((now - startNanos) / 1e9, 1e-3)))
                 + " records/s");
       }
     }

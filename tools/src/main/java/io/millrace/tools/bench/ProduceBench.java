@@ -2,11 +2,11 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.records.Outcomes;
-import io.millrace.tools.records.Pacer;
 import java.time.Duration;
 
 /**
@@ -23,7 +23,7 @@ final class ProduceBench {
   private final String topic;
   private final long records;
   private final Values values;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final boolean paced;
   private final long maxBlockMillis;
   private final SteadyWindow window;
@@ -42,7 +42,7 @@ final class ProduceBench {
     this.topic = topic;
     this.records = records;
     this.values = values;
-    this.pacer = new Pacer(rate);
+    this.pacer = new Throttler(rate);
     this.paced = rate > 0;
     this.maxBlockMillis = maxBlockMillis;
     this.window = window;
@@ -61,8 +61,8 @@ final class ProduceBench {
     producer.flush();
     progress.clear();
     if (!outcomes.awaitEnded(sent, CALLBACK_LIMIT)) {
-      throw new CommandFailure(
-          Words.count(sent - outcomes.done() - outcomes.failed(), "record") + " got no answer");
+      throw new CommandException(
+          Formats.count(sent - outcomes.done() - outcomes.failed(), "record") + " got no answer");
     }
   }
 
@@ -88,11 +88,11 @@ final class ProduceBench {
     double seconds = Math.max((System.nanoTime() - startNanos) / 1e9, 1e-3);
     long done = window.doneSoFar();
     progress.show(
-        Words.count(done)
+        Formats.count(done)
             + " of "
-            + Words.count(records)
+            + Formats.count(records)
             + " acknowledged, "
-            + Words.count(Math.round(done / seconds))
+            + Formats.count(Math.round(done / seconds))
             + " records/s");
   }
 

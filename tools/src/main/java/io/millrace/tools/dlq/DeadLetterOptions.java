@@ -3,7 +3,7 @@ package io.millrace.tools.dlq;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import java.util.Arrays;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -49,7 +49,7 @@ final class DeadLetterOptions {
   Selection selection(long maxRecords) {
     // Not "0 means all": a script that has counted to 0 would purge everything.
     if (limit != null && limit < 1) {
-      throw new UsageFailure("--limit " + limit + " is below 1; leave it out for the default");
+      throw new UsageException("--limit " + limit + " is below 1; leave it out for the default");
     }
     return new Selection(key, limit == null ? maxRecords : limit);
   }

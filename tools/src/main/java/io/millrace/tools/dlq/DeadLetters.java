@@ -10,10 +10,10 @@ import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -53,7 +53,7 @@ public final class DeadLetters {
   public DeadLetters(MillraceClient client, String topic, Duration timeout)
       throws InterruptedException {
     if (!topic.endsWith(SUFFIX)) {
-      throw new UsageFailure(
+      throw new UsageException(
           "'" + topic + "' does not end in " + SUFFIX + "; see the names with dlq list");
     }
     this.client = client;
@@ -131,7 +131,7 @@ public final class DeadLetters {
         if (!polled.isEmpty()) {
           quietSince = System.nanoTime();
         } else if (System.nanoTime() - quietSince > timeout.toNanos()) {
-          throw new CommandFailure(
+          throw new CommandException(
               "no letter of " + topic + " for " + timeout.toSeconds() + " s: " + reader.health());
         }
         for (ConsumerRecord<byte[], byte[]> letter : polled) {
@@ -164,7 +164,7 @@ public final class DeadLetters {
       CommittedOffset mark = marks.get(tp);
       dropBelow(tp, ranges);
       if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
-        throw new CommandFailure(
+        throw new CommandException(
             "more than "
                 + MAX_RANGES
                 + " separate letters of "
@@ -218,8 +218,8 @@ public final class DeadLetters {
             .filter(offset -> markOrNull == null || !markOrNull.isProcessed(offset))
             .count();
     if (lost > 0) {
-      throw new CommandFailure(
-          Words.count(lost, "letter")
+      throw new CommandException(
+          Formats.count(lost, "letter")
               + " of "
               + tp
               + " could not be marked as dealt with and would be redriven again: the broker has no"

@@ -1,11 +1,11 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
 import java.util.List;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
@@ -36,7 +36,7 @@ final class DlqListCommand implements Callable<Integer> {
       }
       root.output().rows(rows);
       if (rows.lines().isEmpty()) {
-        root.output().say("no dead letters");
+        root.output().message("no dead letters");
       }
     }
     return ExitCodes.OK;

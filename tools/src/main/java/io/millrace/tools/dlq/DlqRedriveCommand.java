@@ -2,11 +2,11 @@ package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -61,7 +61,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (!(rate >= 0) || !(stopAt > 0 && stopAt <= 100)) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--rate "
               + rate
               + ", --stop-at "
@@ -90,7 +90,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       root.output().fields(fields);
       if (!emptyGroups.isEmpty()) {
         root.output()
-            .say(
+            .message(
                 "the letters wait in "
                     + String.join(", ", result.targets())
                     + ": nobody is in group "

@@ -5,11 +5,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Output.Rows;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Output.Rows;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -56,7 +56,7 @@ final class DlqShowCommand implements Callable<Integer> {
                   "lastFailure",
                   "reason"));
       // Many lines are no cell of a table; they stand below it.
-      boolean stacksBelowTable = stack && root.output().form() == Output.Form.table;
+      boolean stacksBelowTable = stack && root.output().format() == Output.Format.table;
       var stacks = new LinkedHashMap<String, String>();
       if (stack && !stacksBelowTable) {
         columns.add("stack");
@@ -72,8 +72,8 @@ final class DlqShowCommand implements Callable<Integer> {
             return true;
           });
       root.output().rows(rows);
-      stacks.forEach((letter, text) -> root.output().say("\n" + letter + "  " + text));
-      root.output().say(rows.lines().size() + " of " + letters.open() + " open letters");
+      stacks.forEach((letter, text) -> root.output().message("\n" + letter + "  " + text));
+      root.output().message(rows.lines().size() + " of " + letters.open() + " open letters");
     }
     return ExitCodes.OK;
   }

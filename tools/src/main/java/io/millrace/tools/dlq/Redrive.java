@@ -16,10 +16,10 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.Calls;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Words;
-import io.millrace.tools.records.Pacer;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Throttler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -97,7 +97,7 @@ final class Redrive {
         Reader reader = client.reader(new ReaderConfig())) {
       watch = reader;
       watchFromNow();
-      Pacer throttler = new Pacer(plan.ratePerSecond());
+      Throttler throttler = new Throttler(plan.ratePerSecond());
       DeadLetters.Marker marker = letters.marker();
       long[] markedNanos = {System.nanoTime()};
       long[] unmarked = {0};
@@ -124,7 +124,7 @@ final class Redrive {
               }
               countReturned(0);
               if (progress.due()) {
-                progress.show(Words.count(sent, "letter") + " sent, " + returned + " came back");
+                progress.show(Formats.count(sent, "letter") + " sent, " + returned + " came back");
               }
               return !tooManyReturned();
             });

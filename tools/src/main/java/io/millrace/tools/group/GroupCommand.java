@@ -6,13 +6,13 @@ import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.dlq.DeadLetters;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -58,7 +58,7 @@ public final class GroupCommand implements Runnable {
 
   static void failIfIncomplete(List<String> unanswered) {
     if (!unanswered.isEmpty()) {
-      throw new CommandFailure("incomplete: " + String.join("; ", unanswered));
+      throw new CommandException("incomplete: " + String.join("; ", unanswered));
     }
   }
 
@@ -283,9 +283,9 @@ public final class GroupCommand implements Runnable {
         root.output().fields(fields);
         if (members > 0) {
           root.output()
-              .say(
+              .message(
                   "it had "
-                      + Words.count(members, "member")
+                      + Formats.count(members, "member")
                       + "; those that still run join again, and the group begins anew");
         }
       }

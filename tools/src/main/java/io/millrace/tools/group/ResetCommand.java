@@ -6,12 +6,12 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
 import java.time.DateTimeException;
@@ -90,7 +90,7 @@ final class ResetCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (target.offset != null && (partition == null || target.offset < 0)) {
-      throw new UsageFailure(
+      throw new UsageException(
           target.offset < 0
               ? "--to-offset " + target.offset + " is below 0, the first offset there is"
               : "--to-offset "
@@ -126,7 +126,7 @@ final class ResetCommand implements Callable<Integer> {
     try {
       return OffsetSpec.atTime(StartPoint.time(target.time, ZoneId.systemDefault()));
     } catch (DateTimeException | ArithmeticException e) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--to-time '"
               + target.time
               + "' is no time; write it as 2026-01-31T08:00:00Z, 2026-01-31 or @milliseconds");

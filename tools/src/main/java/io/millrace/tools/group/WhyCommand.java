@@ -10,12 +10,12 @@ import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.dlq.DeadLetters;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -80,7 +80,7 @@ final class WhyCommand implements Callable<Integer> {
       long open = new DeadLetters(client, topic, connect.requestTimeout()).open();
       if (open > 0) {
         root.output()
-            .say(Words.count(open, "dead letter") + " in " + topic + ": dlq show " + topic);
+            .message(Formats.count(open, "dead letter") + " in " + topic + ": dlq show " + topic);
       }
     }
   }
@@ -111,7 +111,7 @@ final class WhyCommand implements Callable<Integer> {
               + each.getOffset()
               + key(client, each)
               + " is not processed for "
-              + Words.millis(each.getLagMillis())
+              + Formats.millis(each.getLagMillis())
               + ", "
               + above
               + " records behind it are");
@@ -173,7 +173,7 @@ final class WhyCommand implements Callable<Integer> {
   }
 
   private static String withDuration(MemberNote note) {
-    return note.getText() + ", for " + Words.millis(note.getSinceMillis());
+    return note.getText() + ", for " + Formats.millis(note.getSinceMillis());
   }
 
   /** The key of the first record that is not processed, if it can be read. */

@@ -3,10 +3,10 @@ package io.millrace.tools.local;
 import io.millrace.broker.BrokerMain;
 import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.partition.DecommissionCommand;
 import java.io.IOException;
 import java.io.Reader;
@@ -58,7 +58,7 @@ public final class BrokerCommand implements Runnable {
     @Override
     public Integer call() throws Exception {
       if (!Files.isRegularFile(config)) {
-        throw new CommandFailure(
+        throw new CommandException(
             "--config "
                 + config
                 + (Files.isDirectory(config)
@@ -115,11 +115,11 @@ public final class BrokerCommand implements Runnable {
       Path data = Path.of(required(properties, "data.dir"));
       List<Integer> voters = voters(required(properties, "cluster.brokers"), brokerId);
       if (join && clusterId == null) {
-        throw new UsageFailure("--join needs --cluster-id, the name of the cluster that exists");
+        throw new UsageException("--join needs --cluster-id, the name of the cluster that exists");
       }
       String id = clusterId == null ? UUID.randomUUID().toString() : clusterId;
       if (!id.matches(CLUSTER_ID)) {
-        throw new UsageFailure(
+        throw new UsageException(
             "--cluster-id "
                 + (id.isEmpty() ? "is empty" : "'" + id + "' is no name for a cluster")
                 + "; use up to 64 letters, digits, '.', '_' and '-'");
@@ -127,12 +127,12 @@ public final class BrokerCommand implements Runnable {
       // What the broker would refuse at its start is refused before its directory is made.
       BrokerConfig.load(config);
       if (BrokerFormat.isFormatted(data)) {
-        throw new CommandFailure(
+        throw new CommandException(
             data + " is formatted already; start the broker, or choose another data.dir");
       }
       Path secret = secretFile(properties, voters);
       if (join && (secret == null || !Files.exists(secret))) {
-        throw new CommandFailure(
+        throw new CommandException(
             "--join needs the secret of the cluster: copy cluster.secret.file from another broker");
       }
       boolean newSecret = secret != null && ClusterSecretFile.makeIfMissing(secret);
@@ -155,13 +155,13 @@ public final class BrokerCommand implements Runnable {
 
     private static Properties read(Path config) throws IOException {
       if (Files.isDirectory(config)) {
-        throw new CommandFailure("--config " + config + " is a directory; name the file");
+        throw new CommandException("--config " + config + " is a directory; name the file");
       }
       var properties = new Properties();
       try (Reader reader = Files.newBufferedReader(config)) {
         properties.load(reader);
       } catch (IllegalArgumentException | CharacterCodingException e) {
-        throw new CommandFailure(
+        throw new CommandException(
             "--config " + config + " is no file of properties: " + e.getMessage(), e);
       }
       return properties;
@@ -174,7 +174,7 @@ public final class BrokerCommand implements Runnable {
         return Path.of(value.strip());
       }
       if (voters.size() > 1) {
-        throw new CommandFailure(
+        throw new CommandException(
             config
                 + ": cluster.secret.file is missing; add a line cluster.secret.file=FILE for the"
                 + " secret that all brokers share");
@@ -187,10 +187,10 @@ public final class BrokerCommand implements Runnable {
       try {
         voters = BrokerFormat.ids(clusterBrokers);
       } catch (IllegalArgumentException e) {
-        throw new CommandFailure(config + ": cluster.brokers: " + e.getMessage(), e);
+        throw new CommandException(config + ": cluster.brokers: " + e.getMessage(), e);
       }
       if (!voters.contains(brokerId)) {
-        throw new CommandFailure(
+        throw new CommandException(
             config
                 + ": broker.id="
                 + brokerId
@@ -205,7 +205,7 @@ public final class BrokerCommand implements Runnable {
 
     private int brokerId(String value) {
       if (!value.matches("\\d{1,9}") || Integer.parseInt(value) == 0) {
-        throw new CommandFailure(
+        throw new CommandException(
             config + ": broker.id=" + value + " is not a whole number from 1 on");
       }
       return Integer.parseInt(value);
@@ -214,7 +214,8 @@ public final class BrokerCommand implements Runnable {
     private String required(Properties properties, String name) {
       String value = properties.getProperty(name);
       if (value == null || value.isBlank()) {
-        throw new CommandFailure(config + ": " + name + " is missing; add a line " + name + "=...");
+        throw new CommandException(
+            config + ": " + name + " is missing; add a line " + name + "=...");
       }
       return value.strip();
     }

@@ -1,7 +1,9 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Waits;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
@@ -152,7 +154,7 @@ final class BrokerProcess {
   private void kill(ProcessIdentity process) throws IOException, InterruptedException {
     if (reaches(Signals.KILL, process)
         && !Waits.until(KILL_LIMIT, () -> process.state() == ProcessIdentity.State.GONE)) {
-      throw new CommandFailure(
+      throw new CommandException(
           "process " + process.pid() + " of broker " + member.id() + " did not end after SIGKILL");
     }
   }
@@ -202,7 +204,7 @@ final class BrokerProcess {
     try {
       signal.send(process.pid());
       return true;
-    } catch (CommandFailure e) {
+    } catch (CommandException e) {
       if (process.state() == ProcessIdentity.State.GONE) {
         return false;
       }
@@ -225,8 +227,8 @@ final class BrokerProcess {
     return present().orElseThrow(this::notRunning);
   }
 
-  private CommandFailure notRunning() {
-    return new CommandFailure(
+  private CommandException notRunning() {
+    return new CommandException(
         "broker " + member.id() + " is not running; see: bin/millrace cluster status");
   }
 }

@@ -5,10 +5,12 @@ import io.millrace.broker.DirectoryLock;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -81,7 +83,7 @@ final class BrokerStarter {
       for (ClusterFile.Member member : file.brokers()) {
         var broker = new BrokerProcess(home, member);
         if (!broker.isGone()) {
-          throw new CommandFailure(
+          throw new CommandException(
               secret
                   + " is missing while broker "
                   + member.id()
@@ -98,7 +100,7 @@ final class BrokerStarter {
     BrokerFiles.deleteRecursively(home.wipedDirectory(member.id()));
     if (member.formatted()) {
       if (!Files.isDirectory(data)) {
-        throw new CommandFailure(
+        throw new CommandException(
             "the data directory "
                 + data
                 + " of broker "
@@ -160,7 +162,7 @@ final class BrokerStarter {
                         + " (process "
                         + starting.remove(broker).process().pid()
                         + ", "
-                        + Words.millis((System.nanoTime() - startNanos) / 1_000_000)
+                        + Formats.millis((System.nanoTime() - startNanos) / 1_000_000)
                         + ")");
               }
               return starting.isEmpty();
@@ -171,7 +173,7 @@ final class BrokerStarter {
           "broker "
               + late.member().id()
               + " does not serve after "
-              + Words.millis(limit.toMillis()),
+              + Formats.millis(limit.toMillis()),
           home.logFile(late.member().id()));
     }
   }

@@ -3,13 +3,14 @@ package io.millrace.tools.local;
 import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -107,11 +108,11 @@ public final class ClusterCommand implements Runnable {
         say("the cluster is down");
         return ExitCodes.OK;
       }
-      throw new CommandFailure(
+      throw new CommandException(
           "the cluster is down, but "
-              + Words.brokers(killed)
+              + Formats.brokers(killed)
               + " did not stop in "
-              + Words.millis(timeout.toMillis())
+              + Formats.millis(timeout.toMillis())
               + " and had to be killed");
     }
   }
@@ -305,11 +306,11 @@ public final class ClusterCommand implements Runnable {
         BrokerInfo info = describe(client.admin());
         if (info != null
             && (!info.getDraining() || info.getReplicas() > 0 || info.getMetadataVoter())) {
-          throw new CommandFailure(
+          throw new CommandException(
               "broker "
                   + broker
                   + " has "
-                  + Words.count(info.getReplicas(), "replica")
+                  + Formats.count(info.getReplicas(), "replica")
                   + (info.getMetadataVoter() ? " and a vote in the metadata group" : "")
                   + "; move them away first: bin/millrace broker decommission "
                   + broker);

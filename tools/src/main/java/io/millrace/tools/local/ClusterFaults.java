@@ -5,10 +5,10 @@ import io.millrace.client.admin.Admin;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Formats;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,7 +38,7 @@ final class ClusterFaults {
     for (int broker : plan.perBroker().keySet()) {
       String obstacle = obstacle(broker);
       if (obstacle != null) {
-        throw new CommandFailure(
+        throw new CommandException(
             "broker " + broker + " can not be told: " + obstacle + "; nothing was changed");
       }
     }
@@ -65,7 +65,7 @@ final class ClusterFaults {
         List<PeerFaults> current = Calls.await(admin.networkFaults(broker.getKey()), REQUEST_LIMIT);
         wanted.put(broker.getKey(), FaultPlan.merged(current, broker.getValue()));
       } catch (MillraceException e) {
-        throw new CommandFailure(
+        throw new CommandException(
             e.code() == ErrorCode.REJECTED
                 ? textOf(e) + "; nothing was changed"
                 : "broker "
@@ -79,19 +79,19 @@ final class ClusterFaults {
     return wanted;
   }
 
-  private static CommandFailure interrupted(
+  private static CommandException interrupted(
       int failed,
       MillraceException failure,
       List<Integer> told,
       SortedMap<Integer, List<PeerFaults>> wanted) {
     var untold = new ArrayList<>(wanted.tailMap(failed + 1).keySet());
-    return new CommandFailure(
+    return new CommandException(
         "broker "
             + failed
             + " could not be told, and may or may not have heard it: "
             + failure.getMessage()
-            + (told.isEmpty() ? "" : "; " + Words.brokers(told) + " made the faults already")
-            + (untold.isEmpty() ? "" : "; " + Words.brokers(untold) + " did not hear of them")
+            + (told.isEmpty() ? "" : "; " + Formats.brokers(told) + " made the faults already")
+            + (untold.isEmpty() ? "" : "; " + Formats.brokers(untold) + " did not hear of them")
             + "; see: bin/millrace cluster status, and end all with: bin/millrace cluster heal",
         failure);
   }
@@ -107,7 +107,7 @@ final class ClusterFaults {
     var healed = new ArrayList<Integer>();
     List<String> addresses = runningAddresses();
     if (addresses.isEmpty()) {
-      throw new CommandFailure("no broker of this cluster runs, so there are no faults to end");
+      throw new CommandException("no broker of this cluster runs, so there are no faults to end");
     }
     try (MillraceClient client = ConnectOptions.connect(addresses, REQUEST_LIMIT)) {
       for (BrokerProcess broker : cluster.brokers()) {
@@ -131,12 +131,12 @@ final class ClusterFaults {
       }
     }
     if (failures.isEmpty() && healed.isEmpty()) {
-      throw new CommandFailure("there are no faults to end: " + refused.get(0));
+      throw new CommandException("there are no faults to end: " + refused.get(0));
     }
     if (!failures.isEmpty()) {
-      throw new CommandFailure(
+      throw new CommandException(
           String.join("; ", failures)
-              + (healed.isEmpty() ? "" : "; " + Words.brokers(healed) + ": no faults any more"));
+              + (healed.isEmpty() ? "" : "; " + Formats.brokers(healed) + ": no faults any more"));
     }
     return healed;
   }

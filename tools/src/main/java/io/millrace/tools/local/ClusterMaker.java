@@ -1,7 +1,9 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
 import io.millrace.tools.local.LocalCluster.Plan;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -19,18 +21,18 @@ final class ClusterMaker {
       return existing(home, plan);
     }
     if (Files.exists(home.directory()) && !Files.isDirectory(home.directory())) {
-      throw new CommandFailure(
+      throw new CommandException(
           home.directory() + " is a file; name a directory for the cluster with --home");
     }
     int brokers = plan.brokers() == null ? LocalCluster.DEFAULT_BROKERS : plan.brokers();
     int basePort = plan.basePort() == null ? LocalCluster.DEFAULT_BASE_PORT : plan.basePort();
     String host = plan.host() == null ? LocalCluster.DEFAULT_HOST : plan.host();
     if (basePort < 1 || basePort > FreePort.HIGHEST - brokers + 1) {
-      throw new CommandFailure(
+      throw new CommandException(
           "--base-port "
               + basePort
               + " with "
-              + Words.count(brokers, "broker")
+              + Formats.count(brokers, "broker")
               + " leaves the ports from 1 to "
               + FreePort.HIGHEST);
     }
@@ -73,17 +75,17 @@ final class ClusterMaker {
 
   private static void refuseOther(ClusterHome home, ClusterFile file, Plan plan) {
     if (plan.brokers() != null && plan.brokers() != file.brokers().size()) {
-      throw new CommandFailure(
+      throw new CommandException(
           home.directory()
               + " holds a cluster of "
-              + Words.count(file.brokers().size(), "broker")
+              + Formats.count(file.brokers().size(), "broker")
               + ", not "
               + plan.brokers()
               + "; leave --brokers out, or make another cluster with --home");
     }
     ClusterFile.Member first = file.brokers().get(0);
     if (plan.basePort() != null && plan.basePort() != first.port()) {
-      throw new CommandFailure(
+      throw new CommandException(
           home.directory()
               + " holds a cluster whose first port is "
               + first.port()
@@ -92,7 +94,7 @@ final class ClusterMaker {
               + "; leave --base-port out, or make another cluster with --home");
     }
     if (plan.host() != null && !plan.host().equals(first.host())) {
-      throw new CommandFailure(
+      throw new CommandException(
           home.directory()
               + " holds a cluster on "
               + first.host()

@@ -4,10 +4,11 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Waits;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -38,9 +39,9 @@ final class ClusterReadiness {
           ConnectOptions.connect(List.of(member.address()), REQUEST_LIMIT)) {
         Duration left = Duration.ofNanos(Math.max(0, deadlineNanos - System.nanoTime()));
         if (!Waits.until(left, () -> isReady(client.admin(), member.id()))) {
-          throw new CommandFailure(
+          throw new CommandException(
               "the brokers serve, but are no cluster after "
-                  + Words.millis((System.nanoTime() - startNanos) / 1_000_000)
+                  + Formats.millis((System.nanoTime() - startNanos) / 1_000_000)
                   + ": "
                   + obstacle);
         }
@@ -55,7 +56,7 @@ final class ClusterReadiness {
       return description.respondingBroker() == brokerId && isConvinced(description);
     } catch (ExecutionException e) {
       if (!(e.getCause() instanceof MillraceException)) {
-        throw new CommandFailure("the cluster can not be asked: " + e.getCause(), e);
+        throw new CommandException("the cluster can not be asked: " + e.getCause(), e);
       }
       obstacle = e.getCause().getMessage();
       return false;

@@ -6,7 +6,7 @@ import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PossibleLoss;
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.local.ClusterView.BrokerReport;
 import io.millrace.tools.local.ClusterView.Group;
 import java.io.IOException;
@@ -61,11 +61,11 @@ final class ClusterSurvey {
   /**
    * Of brokers on whatever machines, as one of them knows them.
    *
-   * @throws CommandFailure when that one has not heard of any since its start
+   * @throws CommandException when that one has not heard of any since its start
    */
   static ClusterSurvey of(ClusterDescription cluster) {
     if (cluster.brokers().isEmpty()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker "
               + cluster.respondingBroker()
               + " answers, but does not know the cluster yet: that takes a majority of its brokers;"

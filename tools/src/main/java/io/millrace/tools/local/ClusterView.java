@@ -7,8 +7,8 @@ import io.millrace.protocol.message.RefillStatus;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -122,7 +122,7 @@ final class ClusterView {
           broker.pid(),
           broker.uptimeMillis() == null || !forPeople
               ? broker.uptimeMillis()
-              : Words.millis(broker.uptimeMillis()),
+              : Formats.millis(broker.uptimeMillis()),
           report == null ? null : report.getReplicasCount(),
           report == null
               ? null

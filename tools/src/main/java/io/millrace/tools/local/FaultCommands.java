@@ -1,10 +1,10 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -144,7 +144,7 @@ final class FaultCommands {
     @Override
     public Integer call() throws IOException, InterruptedException {
       if (latency == null && jitter == null && loss == null) {
-        throw new UsageFailure("slow needs --latency, --jitter or --loss, as in --latency 50ms");
+        throw new UsageException("slow needs --latency, --jitter or --loss, as in --latency 50ms");
       }
       double percent = loss == null ? 0 : FaultPlan.percent(loss);
       FaultPlan plan = FaultPlan.slow(ids(), broker, millis(latency), millis(jitter), percent);
@@ -153,9 +153,9 @@ final class FaultCommands {
           "between broker "
               + broker
               + " and the others: "
-              + Words.millis(millis(latency))
+              + Formats.millis(millis(latency))
               + " late, up to "
-              + Words.millis(millis(jitter))
+              + Formats.millis(millis(jitter))
               + " more, "
               + percent
               + " % lost");
@@ -174,7 +174,7 @@ final class FaultCommands {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-      say("no faults any more on " + Words.brokers(new ClusterFaults(cluster()).heal()));
+      say("no faults any more on " + Formats.brokers(new ClusterFaults(cluster()).heal()));
       return ExitCodes.OK;
     }
   }

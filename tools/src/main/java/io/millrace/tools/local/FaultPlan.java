@@ -2,9 +2,9 @@ package io.millrace.tools.local;
 
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.UsageException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -41,13 +41,13 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
   static FaultPlan split(List<Integer> cluster, String text) {
     String[] sides = text.split("/", -1);
     if (sides.length != 2) {
-      throw new UsageFailure("split '" + text + "' has not two sides; write it as 1/2,3");
+      throw new UsageException("split '" + text + "' has not two sides; write it as 1/2,3");
     }
     var left = side(cluster, text, sides[0]);
     var right = side(cluster, text, sides[1]);
     for (int broker : right) {
       if (left.contains(broker)) {
-        throw new UsageFailure(
+        throw new UsageException(
             "split '" + text + "' has broker " + broker + " on both sides; name it once");
       }
     }
@@ -55,11 +55,11 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
     missing.removeAll(left);
     missing.removeAll(right);
     if (!missing.isEmpty()) {
-      throw new UsageFailure(
+      throw new UsageException(
           "split '"
               + text
               + "' leaves out "
-              + Words.brokers(missing)
+              + Formats.brokers(missing)
               + "; put each broker of the cluster on one side");
     }
     boolean leftIsSmall = left.size() <= right.size();
@@ -75,12 +75,12 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
     for (String part : side.split(",", -1)) {
       String id = part.strip();
       if (!id.matches("\\d{1,9}")) {
-        throw new UsageFailure(
+        throw new UsageException(
             "split '" + text + "' has '" + id + "' for a broker; write it as 1/2,3");
       }
       requireKnown(cluster, Integer.parseInt(id));
       if (!brokers.add(Integer.parseInt(id))) {
-        throw new UsageFailure("split '" + text + "' has broker " + id + " twice; name it once");
+        throw new UsageException("split '" + text + "' has broker " + id + " twice; name it once");
       }
     }
     return brokers;
@@ -90,7 +90,7 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
   static FaultPlan oneWay(List<Integer> cluster, String text) {
     Matcher matcher = text == null ? null : ONE_WAY.matcher(text.strip());
     if (matcher == null || !matcher.matches()) {
-      throw new UsageFailure(
+      throw new UsageException(
           "one-way "
               + (text == null ? "lacks FROM>TO" : "'" + text + "' is not FROM>TO")
               + "; write it as '1>2', in quotes, for a shell takes > for itself, or as 1:2");
@@ -100,7 +100,7 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
     requireKnown(cluster, from);
     requireKnown(cluster, to);
     if (from == to) {
-      throw new UsageFailure(
+      throw new UsageException(
           "one-way '" + text + "' names one broker twice; name the two ends of a connection");
     }
     return new FaultPlan(
@@ -125,7 +125,7 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
 
   private static void requireDelay(String option, long millis) {
     if (millis > MAX_DELAY_MILLIS) {
-      throw new UsageFailure(
+      throw new UsageException(
           option + " " + millis + "ms is above the limit of " + MAX_DELAY_MILLIS + "ms");
     }
   }
@@ -137,18 +137,18 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
       number = number.substring(0, number.length() - 1).strip();
     }
     if (!number.matches("\\d{1,9}(\\.\\d{1,9})?")) {
-      throw new UsageFailure("--loss '" + text + "' is not a percentage; write it as 1% or 0.5%");
+      throw new UsageException("--loss '" + text + "' is not a percentage; write it as 1% or 0.5%");
     }
     double percent = Double.parseDouble(number);
     if (percent > MAX_PERCENT) {
-      throw new UsageFailure("--loss " + text + " is not in 0% to 100%");
+      throw new UsageException("--loss " + text + " is not in 0% to 100%");
     }
     return percent;
   }
 
   private static void requireKnown(List<Integer> cluster, int broker) {
     if (!cluster.contains(broker)) {
-      throw new CommandFailure(
+      throw new CommandException(
           "there is no broker "
               + broker
               + "; this cluster has "
@@ -156,7 +156,7 @@ record FaultPlan(SortedMap<Integer, List<PeerFaults>> perBroker) {
               + "; nothing was changed");
     }
     if (cluster.size() == 1) {
-      throw new CommandFailure(
+      throw new CommandException(
           "this cluster has one broker, so there is no network between brokers to disturb");
     }
   }

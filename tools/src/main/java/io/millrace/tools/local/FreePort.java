@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.InetAddress;
@@ -9,24 +10,24 @@ import java.net.ServerSocket;
 import java.net.UnknownHostException;
 
 /** The port of a broker that is about to start. */
-final class FreePort {
-  static final int HIGHEST = 65_535;
+public final class FreePort {
+  public static final int HIGHEST = 65_535;
 
   private FreePort() {}
 
   /**
    * @param advice what to do if the port is taken
-   * @throws CommandFailure when the broker could not listen there
+   * @throws CommandException when the broker could not listen there
    */
   static void require(ClusterFile.Member member, String advice) throws IOException {
     try (var socket = new ServerSocket()) {
       socket.setReuseAddress(true);
       socket.bind(new InetSocketAddress(InetAddress.getByName(member.host()), member.port()));
     } catch (UnknownHostException e) {
-      throw new CommandFailure(
+      throw new CommandException(
           "--host " + member.host() + " can not be looked up; name an address of this machine", e);
     } catch (BindException e) {
-      throw new CommandFailure(
+      throw new CommandException(
           "port "
               + member.port()
               + " of broker "

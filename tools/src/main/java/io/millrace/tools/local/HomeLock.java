@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -16,7 +17,7 @@ record HomeLock(FileChannel channel) implements AutoCloseable {
   static final String FILE = "lock";
 
   /**
-   * @throws CommandFailure when another command has it
+   * @throws CommandException when another command has it
    */
   static HomeLock take(ClusterHome home) throws IOException {
     Files.createDirectories(home.directory());
@@ -31,7 +32,7 @@ record HomeLock(FileChannel channel) implements AutoCloseable {
     }
     if (lock == null) {
       channel.close();
-      throw new CommandFailure(
+      throw new CommandException(
           "another millrace command is starting brokers of " + home.directory() + "; wait for it");
     }
     return new HomeLock(channel);

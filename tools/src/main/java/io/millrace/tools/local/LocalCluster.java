@@ -5,12 +5,14 @@ import io.millrace.broker.DirectoryLock;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -68,10 +70,10 @@ public final class LocalCluster {
       return;
     }
     if (!heap.matches("\\d{1,9}[kKmMgG]?")) {
-      throw new UsageFailure("--heap '" + heap + "' is not a heap size; write it as 512m or 2g");
+      throw new UsageException("--heap '" + heap + "' is not a heap size; write it as 512m or 2g");
     }
     if (Quantities.bytes(heap) < LEAST_HEAP_BYTES) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--heap " + heap + " is below " + (LEAST_HEAP_BYTES >> 20) + "m, the least for a broker");
     }
   }
@@ -84,7 +86,7 @@ public final class LocalCluster {
   /** Opens the cluster of this home. */
   public static LocalCluster open(ClusterHome home) {
     if (!home.hasCluster()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "there is no cluster in "
               + home.directory()
               + (Files.isRegularFile(home.directory()) ? ", which is a file" : "")
@@ -93,7 +95,7 @@ public final class LocalCluster {
     try {
       return new LocalCluster(home, ClusterFile.read(home.clusterFile()), null);
     } catch (IOException e) {
-      throw new CommandFailure(home.clusterFile() + " can not be read: " + e.getMessage(), e);
+      throw new CommandException(home.clusterFile() + " can not be read: " + e.getMessage(), e);
     }
   }
 
@@ -135,7 +137,7 @@ public final class LocalCluster {
         return;
       }
     }
-    throw new CommandFailure(
+    throw new CommandException(
         "no broker of the cluster in "
             + home.directory()
             + " runs; start them with: bin/millrace cluster up");
@@ -148,7 +150,7 @@ public final class LocalCluster {
       if (state != ProcessIdentity.State.RUNNING) {
         boolean paused = state == ProcessIdentity.State.PAUSED;
         int id = broker.member().id();
-        throw new CommandFailure(
+        throw new CommandException(
             "broker "
                 + id
                 + (paused ? " is paused" : " does not run")
@@ -167,7 +169,7 @@ public final class LocalCluster {
       switch (broker.state()) {
         case GONE -> absent.add(broker.member().id());
         case PAUSED ->
-            throw new CommandFailure(
+            throw new CommandException(
                 "broker "
                     + broker.member().id()
                     + " is paused; let it go on with: bin/millrace cluster resume "
@@ -177,13 +179,13 @@ public final class LocalCluster {
     }
     try {
       new BrokerStarter(home, file).start(absent, limit, progress);
-    } catch (CommandFailure e) {
+    } catch (CommandException e) {
       throw made == null ? e : withdrawn(e);
     } catch (IOException | DataDirectoryException e) {
       if (made == null) {
         throw e;
       }
-      throw withdrawn(new CommandFailure(String.valueOf(e.getMessage()), e));
+      throw withdrawn(new CommandException(String.valueOf(e.getMessage()), e));
     }
     awaitCluster(file.brokers(), deadline, progress);
   }
@@ -192,10 +194,10 @@ public final class LocalCluster {
    * A first start has failed: a cluster that never was is in nobody's way. While brokers may yet
    * serve, or hold topics already, it stays.
    */
-  private CommandFailure withdrawn(CommandFailure failure)
+  private CommandException withdrawn(CommandException failure)
       throws IOException, InterruptedException {
     if (failure instanceof StartFailure late && !late.hasEnded()) {
-      return new CommandFailure(
+      return new CommandException(
           late.getMessage()
               + "; the brokers go on starting, see: bin/millrace cluster status; to give them up:"
               + " bin/millrace cluster down, and remove "
@@ -206,19 +208,19 @@ public final class LocalCluster {
       broker.killIfPresent();
     }
     if (!made.takeBack(file.ids())) {
-      return new CommandFailure(
+      return new CommandException(
           failure.getMessage() + "; the cluster stays in " + home.directory() + ": it has topics",
           failure);
     }
     String what = failure instanceof StartFailure ended ? ended.what() : failure.getMessage();
-    return new CommandFailure(what + "; nothing of the new cluster was kept", failure);
+    return new CommandException(what + "; nothing of the new cluster was kept", failure);
   }
 
   /** Starts one broker and waits until it serves and, with a majority running, has joined it. */
   public void start(int brokerId, Duration limit, Progress progress)
       throws IOException, InterruptedException {
     if (!broker(brokerId).isGone()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker " + brokerId + " runs already as process " + broker(brokerId).pid().orElse(0L));
     }
     long deadline = System.nanoTime() + limit.toNanos();
@@ -249,7 +251,7 @@ public final class LocalCluster {
     new ClusterReadiness(members).await(deadlineNanos);
     progress.step(
         "the brokers reach each other and have a metadata leader ("
-            + Words.millis((System.nanoTime() - startNanos) / 1_000_000)
+            + Formats.millis((System.nanoTime() - startNanos) / 1_000_000)
             + ")");
   }
 
@@ -307,11 +309,11 @@ public final class LocalCluster {
     BrokerProcess broker = broker(brokerId);
     broker.terminate();
     if (!Waits.until(limit, broker::isGone)) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker "
               + brokerId
               + " did not stop in "
-              + Words.millis(limit.toMillis())
+              + Formats.millis(limit.toMillis())
               + " and goes on stopping; end it at once with: bin/millrace cluster kill "
               + brokerId
               + "; its log: "
@@ -345,7 +347,7 @@ public final class LocalCluster {
   void wipe(int brokerId, Disk disk) throws IOException {
     BrokerProcess broker = broker(brokerId);
     if (file.brokers().size() == 1) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker "
               + brokerId
               + " is the whole cluster, nobody could give it anything back. To give up the cluster:"
@@ -353,7 +355,7 @@ public final class LocalCluster {
               + home.directory());
     }
     if (!broker.isGone()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker "
               + brokerId
               + " runs; stop it first with: bin/millrace cluster stop "
@@ -384,7 +386,7 @@ public final class LocalCluster {
     int highest = file.brokers().stream().mapToInt(ClusterFile.Member::port).max().orElseThrow();
     int chosen = port == null ? highest + 1 : port;
     if (chosen < 1 || chosen > FreePort.HIGHEST) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--port "
               + chosen
               + " is not in 1 to "
@@ -396,9 +398,9 @@ public final class LocalCluster {
     file.with(member).write(home.clusterFile());
     try {
       open(home).start(member.id(), limit, progress);
-    } catch (CommandFailure e) {
+    } catch (CommandException e) {
       // It may be known to the others already, so it is not taken out again unasked.
-      throw new CommandFailure(
+      throw new CommandException(
           e.getMessage()
               + "; broker "
               + member.id()

@@ -1,5 +1,6 @@
 package io.millrace.tools.local;
 
+import io.millrace.tools.cli.ClusterHome;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;

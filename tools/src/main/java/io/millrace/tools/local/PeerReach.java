@@ -1,7 +1,7 @@
 package io.millrace.tools.local;
 
 import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -32,7 +32,7 @@ final class PeerReach {
     return by.isEmpty()
         ? Optional.empty()
         : Optional.of(
-            Words.brokers(by) + (by.size() == 1 ? " gets" : " get") + " no answer from it");
+            Formats.brokers(by) + (by.size() == 1 ? " gets" : " get") + " no answer from it");
   }
 
   /** Of two nobody can say which one is cut off. */

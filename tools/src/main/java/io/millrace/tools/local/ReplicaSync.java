@@ -1,9 +1,9 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Formats;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
@@ -21,7 +21,7 @@ public final class ReplicaSync {
   private ReplicaSync() {}
 
   /**
-   * @throws CommandFailure that says what is still missing when the time is over
+   * @throws CommandException that says what is still missing when the time is over
    */
   public static void await(LocalCluster cluster, Duration limit)
       throws IOException, InterruptedException {
@@ -36,9 +36,9 @@ public final class ReplicaSync {
           return;
         }
         if (taken.compareTo(limit) > 0) {
-          throw new CommandFailure(
+          throw new CommandException(
               "the replicas are not in sync after "
-                  + Words.millis(taken.toMillis())
+                  + Formats.millis(taken.toMillis())
                   + ": "
                   + missing.get());
         }

@@ -10,11 +10,11 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 
 /** Small files that are either the old or the new text, whenever the process dies. */
-final class SafeFiles {
+public final class SafeFiles {
   private SafeFiles() {}
 
   /** Durability: the text is on disk and the name points to it when this returns. */
-  static void replace(Path file, String text) throws IOException {
+  public static void replace(Path file, String text) throws IOException {
     Files.createDirectories(file.getParent());
     Path draft = file.resolveSibling(file.getFileName() + ".new");
     try (FileChannel channel =

@@ -1,6 +1,6 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.concurrent.TimeUnit;
@@ -16,7 +16,7 @@ enum Signals {
 
   void send(long pid) throws IOException, InterruptedException {
     if (run("kill", "-" + name(), Long.toString(pid)).waitFor() != 0) {
-      throw new CommandFailure("signal " + name() + " could not be sent to process " + pid);
+      throw new CommandException("signal " + name() + " could not be sent to process " + pid);
     }
   }
 

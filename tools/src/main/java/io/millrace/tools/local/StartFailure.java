@@ -1,10 +1,10 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.nio.file.Path;
 
 /** A broker that was to start and does not serve. */
-final class StartFailure extends CommandFailure {
+final class StartFailure extends CommandException {
   private static final long serialVersionUID = 1L;
 
   private final String what;

@@ -2,13 +2,13 @@ package io.millrace.tools.local;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.PossibleLoss;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Output.Rows;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -80,7 +80,7 @@ final class StatusCommand extends ClusterCommand.Local {
   }
 
   private int show(ClusterSurvey survey, ClusterView view) {
-    boolean forPeople = root.output().form() == Output.Form.table;
+    boolean forPeople = root.output().format() == Output.Format.table;
     var fields = new LinkedHashMap<String, Object>();
     fields.put("brokers", view.brokerRows(forPeople));
     boolean summary = forPeople && !all && view.partitionCount() > MOST_ROWS;
@@ -96,7 +96,7 @@ final class StatusCommand extends ClusterCommand.Local {
     }
     root.output().fields(fields);
     if (summary) {
-      root.output().say(hint(view));
+      root.output().message(hint(view));
     }
     return view.healthy() ? ExitCodes.OK : ExitCodes.FAILED;
   }
@@ -122,7 +122,7 @@ final class StatusCommand extends ClusterCommand.Local {
                 ? "Those that are not ok are shown"
                 : "The first " + MOST_ROWS + " of " + unhealthy + " that are not ok are shown";
     return "\n"
-        + Words.count(view.partitionCount(), "partition")
+        + Formats.count(view.partitionCount(), "partition")
         + ". "
         + shown
         + "; each of them: --all, or --output json";

@@ -1,10 +1,10 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -71,15 +71,15 @@ final class UpCommand extends ClusterCommand.Local {
   @Override
   public Integer call() throws IOException, InterruptedException {
     if (brokers != null && brokers != 1 && brokers != 3 && brokers != 5) {
-      throw new UsageFailure("--brokers " + brokers + ": a cluster has 1, 3 or 5 brokers");
+      throw new UsageException("--brokers " + brokers + ": a cluster has 1, 3 or 5 brokers");
     }
     LocalCluster.requireHeapSize(heap);
     if (host != null && !host.matches("\\S+")) {
-      throw new UsageFailure("--host '" + host + "' is not an address; write it as 127.0.0.1");
+      throw new UsageException("--host '" + host + "' is not an address; write it as 127.0.0.1");
     }
     for (String option : javaOptions) {
       if (!option.startsWith("-")) {
-        throw new UsageFailure(
+        throw new UsageException(
             "--java-option '" + option + "' is no option of Java; they begin with -");
       }
     }
@@ -96,7 +96,7 @@ final class UpCommand extends ClusterCommand.Local {
           "faults are "
               + (before ? "still allowed" : "not allowed yet")
               + " on "
-              + Words.brokers(unchanged)
+              + Formats.brokers(unchanged)
               + ", which ran already; restart with: bin/millrace cluster down, then bin/millrace"
               + " cluster up");
     }

@@ -11,10 +11,10 @@ import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.log.SegmentWalk;
 import io.millrace.broker.log.StoredBatch;
 import io.millrace.broker.raft.storage.HardStateInspector;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -78,7 +78,7 @@ final class DumpCommand implements Callable<Integer> {
     check();
     path = place.resolve(root);
     StoredFiles.Kind kind = LiveFiles.kindOf(path);
-    printer = new DumpPrinter(root.output().form(), root.terminal().out(), annotate, records);
+    printer = new DumpPrinter(root.output().format(), root.terminal().out(), annotate, records);
     try {
       switch (kind) {
         case SEGMENT -> dump(path, LiveFiles.isNewest(path));
@@ -92,7 +92,7 @@ final class DumpCommand implements Callable<Integer> {
         case OTHER -> throw new IllegalStateException(path + " was refused before");
       }
     } catch (LogFormatException e) {
-      throw new CommandFailure(e.getMessage(), e);
+      throw new CommandException(e.getMessage(), e);
     } finally {
       root.terminal().out().flush();
     }
@@ -101,14 +101,14 @@ final class DumpCommand implements Callable<Integer> {
 
   private void check() {
     if (fromIndex < 0 || fromOffset < 0) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--from-index " + fromIndex + ", --from-offset " + fromOffset + ": not below 0");
     }
     if (fromIndex > 0 && fromOffset > 0) {
-      throw new UsageFailure("--from-index and --from-offset: give one of them");
+      throw new UsageException("--from-index and --from-offset: give one of them");
     }
     if (limit < 1) {
-      throw new UsageFailure("--limit " + limit + " is below 1; leave it out to print all");
+      throw new UsageException("--limit " + limit + " is below 1; leave it out to print all");
     }
   }
 
@@ -195,10 +195,10 @@ final class DumpCommand implements Callable<Integer> {
     try {
       copy = HardStateInspector.read(LiveFiles.DISK, path);
     } catch (IOException e) {
-      throw new CommandFailure(e.getMessage(), e);
+      throw new CommandException(e.getMessage(), e);
     }
     if (!copy.readable()) {
-      throw new CommandFailure(path + " does not begin as a votes file");
+      throw new CommandException(path + " does not begin as a votes file");
     }
     damaged = !copy.clean();
     root.output().fields(VotesText.fields(copy));

@@ -9,7 +9,7 @@ import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.protocol.batch.RecordView;
-import io.millrace.tools.Output;
+import io.millrace.tools.cli.Output;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.ByteBuffer;
@@ -34,13 +34,13 @@ final class DumpPrinter {
   private static final String ROW = "%8s  %5s  %-15s  %7s  %9s  %10s  %-31s  %-16s  %-6s  %-3s  %s";
   private static final String FIELD = "  %12s  %-34s  %-22s  %s";
 
-  private final Output.Form form;
+  private final Output.Format form;
   private final PrintStream out;
   private final boolean annotate;
   private final boolean records;
   private Path file;
 
-  DumpPrinter(Output.Form form, PrintStream out, boolean annotate, boolean records) {
+  DumpPrinter(Output.Format form, PrintStream out, boolean annotate, boolean records) {
     this.form = form;
     this.out = out;
     this.annotate = annotate;
@@ -50,7 +50,7 @@ final class DumpPrinter {
   void segment(Path segment, SegmentWalk walk) {
     boolean first = file == null;
     file = segment;
-    if (form == Output.Form.table) {
+    if (form == Output.Format.table) {
       out.println((first ? "" : System.lineSeparator()) + segment + "  " + walk.end() + " bytes");
       line(
           "INDEX",
@@ -72,7 +72,7 @@ final class DumpPrinter {
     boolean control = batch.controlType() != StoredBatch.RECORDS;
     ByteBuffer bytes = control || annotate || records ? walk.read(batch, MAX_BATCH_BYTES) : null;
     ControlText content = control && bytes != null ? ControlText.of(bytes) : null;
-    if (form == Output.Form.json) {
+    if (form == Output.Format.json) {
       json(batch, content, bytes);
       return;
     }
@@ -99,7 +99,7 @@ final class DumpPrinter {
 
   /** Where nothing can be read. */
   void bad(long position, long end, String reason) {
-    if (form == Output.Form.json) {
+    if (form == Output.Format.json) {
       var object = new LinkedHashMap<String, Object>();
       object.put("file", file.toString());
       object.put("kind", "bad");
@@ -124,7 +124,7 @@ final class DumpPrinter {
   }
 
   private void line(Object... values) {
-    if (form == Output.Form.plain) {
+    if (form == Output.Format.plain) {
       out.println(String.join("\t", List.of(values).stream().map(Object::toString).toList()));
     } else {
       out.println(String.format(Locale.ROOT, ROW, values).stripTrailing());

@@ -5,7 +5,7 @@ import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.ReadOnlyDisk;
 import io.millrace.broker.log.SegmentName;
 import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
@@ -47,7 +47,7 @@ final class LiveFiles {
     }
     StoredFiles.Kind kind = StoredFiles.kindOf(DISK, path);
     if (kind == StoredFiles.Kind.OTHER) {
-      throw new CommandFailure(
+      throw new CommandException(
           path
               + " is no segment (*.log), votes file (votes.a, votes.b), directory of a partition,"
               + " or data directory of a broker");

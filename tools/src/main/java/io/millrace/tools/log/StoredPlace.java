@@ -3,12 +3,12 @@ package io.millrace.tools.log;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.PartitionName;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.local.ClusterHome;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.PartitionName;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.LocalCluster;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
@@ -43,17 +43,17 @@ final class StoredPlace {
   /**
    * The path that is meant; it need not be there.
    *
-   * @throws CommandFailure when there is no such partition or replica
+   * @throws CommandException when there is no such partition or replica
    */
   Path resolve(MillraceCommand root) throws IOException, InterruptedException {
     if (text.isBlank()) {
-      throw new UsageFailure("PATH is empty; name a file, a directory, or TOPIC/P");
+      throw new UsageException("PATH is empty; name a file, a directory, or TOPIC/P");
     }
     Path path = Path.of(text);
     var partition = PartitionName.find(text);
     if (Files.exists(path) || partition.isEmpty() || !root.home().hasCluster()) {
       if (broker != null) {
-        throw new UsageFailure(
+        throw new UsageException(
             "--broker "
                 + broker
                 + " is for a partition of the cluster of --home, as orders/0, and "
@@ -85,7 +85,7 @@ final class StoredPlace {
             .resolve("topics")
             .resolve(topic.id() + "-" + partition.partition());
     if (!Files.isDirectory(directory)) {
-      throw new CommandFailure(
+      throw new CommandException(
           "broker "
               + chosen
               + " has no replica of "

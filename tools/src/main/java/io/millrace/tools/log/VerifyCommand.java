@@ -11,13 +11,13 @@ import io.millrace.broker.log.RatePacer;
 import io.millrace.broker.log.SegmentVerifier;
 import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.raft.storage.HardStateInspector;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -58,7 +58,8 @@ final class VerifyCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     if (bytesPerSecond != null && bytesPerSecond < 1) {
-      throw new UsageFailure("--rate " + bytesPerSecond + " is below 1; leave it out for no limit");
+      throw new UsageException(
+          "--rate " + bytesPerSecond + " is below 1; leave it out for no limit");
     }
     path = place.resolve(root);
     StoredFiles.Kind kind = LiveFiles.kindOf(path);
@@ -89,7 +90,7 @@ final class VerifyCommand implements Callable<Integer> {
     try {
       report = verifier.verifySegment(path, LiveFiles.isNewest(path));
     } catch (LogFormatException e) {
-      throw new CommandFailure(e.getMessage(), e);
+      throw new CommandException(e.getMessage(), e);
     }
     result.add(report, report.problems());
   }
@@ -146,9 +147,9 @@ final class VerifyCommand implements Callable<Integer> {
       if (progress.due()) {
         progress.show(
             "verified "
-                + Words.bytes(done[0])
+                + Formats.bytes(done[0])
                 + " of about "
-                + Words.bytes(Math.max(total, done[0])));
+                + Formats.bytes(Math.max(total, done[0])));
       }
     };
   }

@@ -5,8 +5,8 @@ import io.millrace.broker.log.LogProblem;
 import io.millrace.broker.log.LogReport;
 import io.millrace.broker.log.SegmentReport;
 import io.millrace.broker.log.ValidRange;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -127,8 +127,8 @@ final class VerifyResult {
 
   private String verdict() {
     if (damages > 0) {
-      return "DAMAGED: " + Words.count(damages, "problem");
+      return "DAMAGED: " + Formats.count(damages, "problem");
     }
-    return warnings > 0 ? "ok, with " + Words.count(warnings, "warning") : "ok";
+    return warnings > 0 ? "ok, with " + Formats.count(warnings, "warning") : "ok";
   }
 }

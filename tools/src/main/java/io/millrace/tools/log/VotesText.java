@@ -2,7 +2,7 @@ package io.millrace.tools.log;
 
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.storage.HardStateInspector;
-import io.millrace.tools.Output.Rows;
+import io.millrace.tools.cli.Output.Rows;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;

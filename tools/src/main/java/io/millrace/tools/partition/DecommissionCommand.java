@@ -4,12 +4,12 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.UsageException;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -50,7 +50,7 @@ public final class DecommissionCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (cancel && forget) {
-      throw new UsageFailure("--cancel and --forget are mutually exclusive");
+      throw new UsageException("--cancel and --forget are mutually exclusive");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -100,7 +100,7 @@ public final class DecommissionCommand implements Callable<Integer> {
     return "broker "
         + broker
         + " still has "
-        + Words.count(info.getReplicas(), "replica")
+        + Formats.count(info.getReplicas(), "replica")
         + (info.getMetadataVoter() ? " and a vote in the metadata group" : "");
   }
 }

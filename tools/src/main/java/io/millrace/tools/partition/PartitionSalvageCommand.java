@@ -7,14 +7,14 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -75,7 +75,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (acceptLossFrom != null && acceptLossFrom < 0) {
-      throw new UsageFailure("--accept-loss-from " + acceptLossFrom + " must not be negative");
+      throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -144,11 +144,11 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       throws InterruptedException {
     Loss loss = Loss.of(plans);
     if (loss == null) {
-      throw new CommandFailure(
+      throw new CommandException(
           "no replica of " + topic + "-" + partition + " is waiting for repair; nothing to do");
     }
     if (loss.keptNextOffset() < acceptLossFrom) {
-      throw new CommandFailure(
+      throw new CommandException(
           "only records "
               + (loss.atLogStart()
                   ? "after the corruption, from offset " + loss.keptFromOffset() + ","
@@ -159,9 +159,9 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     }
     List<Integer> missed = notAcceptedBy(plans, request(admin, replicas, group, acceptLossFrom));
     if (!missed.isEmpty()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "salvage was not confirmed by "
-              + Words.brokers(missed)
+              + Formats.brokers(missed)
               + " (unreachable or busy); repeat the command if replicas are still waiting");
     }
     return true;

@@ -7,14 +7,14 @@ import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -91,19 +91,19 @@ final class ReassignCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (task.brokers != null && topics.size() != 1) {
-      throw new UsageFailure("--brokers needs exactly one TOPIC");
+      throw new UsageException("--brokers needs exactly one TOPIC");
     }
     if (task.brokers != null
         && (task.brokers.isEmpty() || new HashSet<>(task.brokers).size() < task.brokers.size())) {
-      throw new UsageFailure(
+      throw new UsageException(
           task.brokers.isEmpty()
               ? "--brokers is empty; use a list such as 1,2,3"
               : "--brokers "
-                  + Words.list(task.brokers)
+                  + Formats.list(task.brokers)
                   + " contains a duplicate; list each broker once");
     }
     if (partition != null && task.brokers == null) {
-      throw new UsageFailure("--partition " + partition + " requires --brokers");
+      throw new UsageException("--partition " + partition + " requires --brokers");
     }
     try (MillraceClient client = connect.connect(root)) {
       Admin admin = client.admin();
@@ -158,15 +158,15 @@ final class ReassignCommand implements Callable<Integer> {
   /** Validates locally, so that a dry run reports the same errors as {@code --apply}. */
   private void validateBrokers(Admin admin, TopicDescription topic) throws InterruptedException {
     if (task.brokers.size() != topic.replicas()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "--brokers "
-              + Words.list(task.brokers)
+              + Formats.list(task.brokers)
               + " names "
-              + Words.count(task.brokers.size(), "broker")
+              + Formats.count(task.brokers.size(), "broker")
               + ", but topic "
               + topic.name()
               + " has "
-              + Words.count(topic.replicas(), "replica")
+              + Formats.count(topic.replicas(), "replica")
               + "; list one broker per replica");
     }
     List<Integer> known =
@@ -176,8 +176,8 @@ final class ReassignCommand implements Callable<Integer> {
             .toList();
     for (int broker : task.brokers) {
       if (!known.contains(broker)) {
-        throw new CommandFailure(
-            "there is no broker " + broker + "; this cluster has " + Words.list(known));
+        throw new CommandException(
+            "there is no broker " + broker + "; this cluster has " + Formats.list(known));
       }
     }
   }
@@ -194,7 +194,7 @@ final class ReassignCommand implements Callable<Integer> {
       root.progress()
           .step(
               "the plan moves "
-                  + Words.count(plan.size(), "partition")
+                  + Formats.count(plan.size(), "partition")
                   + "; execute it with --apply");
     }
   }
@@ -212,7 +212,7 @@ final class ReassignCommand implements Callable<Integer> {
             .count();
     return remaining == 0
         ? ""
-        : remaining + " of " + Words.count(plan.size(), "partition") + " still moving";
+        : remaining + " of " + Formats.count(plan.size(), "partition") + " still moving";
   }
 
   /** Verifies the final assignment, because cancellation or topic deletion also ends a move. */
@@ -229,7 +229,7 @@ final class ReassignCommand implements Callable<Integer> {
             .map(move -> move.getTopic() + "/" + move.getPartition())
             .toList();
     if (!elsewhere.isEmpty()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "assignment differs from the plan for "
               + String.join(", ", elsewhere)
               + "; the partitions were reassigned or deleted concurrently");
@@ -266,7 +266,7 @@ final class ReassignCommand implements Callable<Integer> {
             .count();
     long remaining = changing.size() - back;
     return "reverting "
-        + Words.count(back, "partition")
-        + (remaining == 0 ? "" : "; cannot revert " + Words.count(remaining, "partition"));
+        + Formats.count(back, "partition")
+        + (remaining == 0 ? "" : "; cannot revert " + Formats.count(remaining, "partition"));
   }
 }

@@ -12,14 +12,14 @@ import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.PartitionName;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionName;
+import io.millrace.tools.cli.UsageException;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -110,7 +110,7 @@ final class RecoverCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException, IOException {
     if (clusterId != null && !unsafe) {
-      throw new UsageFailure("--cluster-id requires --unsafe");
+      throw new UsageException("--cluster-id requires --unsafe");
     }
     if (subject.partition != null) {
       PartitionName.parse(subject.partition); // Validate before connecting.
@@ -263,7 +263,7 @@ final class RecoverCommand implements Callable<Integer> {
         new BufferedReader(new InputStreamReader(root.terminal().in(), StandardCharsets.UTF_8));
     String typed = in.readLine();
     if (typed == null || !typed.strip().equals(expected)) {
-      throw new CommandFailure("the cluster id does not match; nothing was changed");
+      throw new CommandException("the cluster id does not match; nothing was changed");
     }
     return expected;
   }

@@ -2,11 +2,11 @@ package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.PartitionName;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.PartitionName;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;

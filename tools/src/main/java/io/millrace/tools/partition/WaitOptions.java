@@ -1,9 +1,9 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
 import java.time.Duration;
 import picocli.CommandLine.Option;
 
@@ -33,7 +33,7 @@ final class WaitOptions {
    * Polls until no work remains.
    *
    * @return false if {@code --no-wait} was given
-   * @throws CommandFailure on timeout
+   * @throws CommandException on timeout
    */
   boolean await(Check check, Progress progress) throws InterruptedException {
     if (noWait) {
@@ -45,10 +45,10 @@ final class WaitOptions {
         remaining = check.remaining()) {
       if (System.nanoTime() - deadline >= 0) {
         progress.clear();
-        throw new CommandFailure(
+        throw new CommandException(
             remaining
                 + " after "
-                + Words.millis(timeout.toMillis())
+                + Formats.millis(timeout.toMillis())
                 + "; the reassignment continues; see: bin/millrace partition reassign"
                 + " --progress");
       }

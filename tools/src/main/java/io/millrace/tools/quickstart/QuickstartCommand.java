@@ -9,16 +9,16 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Progress;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.cli.Waits;
 import io.millrace.tools.local.LocalCluster;
 import io.millrace.tools.records.ConsumeRun;
 import io.millrace.tools.records.KeyedLine;
@@ -103,7 +103,7 @@ public final class QuickstartCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     if (lines < 100 || lines > MOST_LINES) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--lines "
               + lines
               + (lines < 100
@@ -117,7 +117,7 @@ public final class QuickstartCommand implements Callable<Integer> {
       TopicDescription topic = topic(client);
       Path text = cluster.home().directory().resolve("quickstart").resolve("orders.tsv");
       QuickstartText.write(text, lines);
-      say("text: %s, %s lines, %s", text, Words.count(lines), Words.bytes(Files.size(text)));
+      say("text: %s, %s lines, %s", text, Formats.count(lines), Formats.bytes(Files.size(text)));
       int victim = send(client, cluster, topic, text);
       KeyedComparison.Result result = readBack(client, cluster, topic, text);
       return verdict(topic, victim, result);
@@ -132,10 +132,10 @@ public final class QuickstartCommand implements Callable<Integer> {
             root.home(), new LocalCluster.Plan(null, basePort, null, heap, List.of(), faults));
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
-      throw new CommandFailure(
+      throw new CommandException(
           root.home().directory()
               + " holds a cluster of "
-              + Words.count(brokers, "broker")
+              + Formats.count(brokers, "broker")
               + ", quickstart needs "
               + REPLICAS
               + "; choose another directory with --home");
@@ -158,7 +158,7 @@ public final class QuickstartCommand implements Callable<Integer> {
             REQUEST_TIMEOUT);
     say(
         "topic %s: %d partitions, %d replicas, fsync %s",
-        topic.name(), topic.partitions().size(), topic.replicas(), Words.of(topic.fsync()));
+        topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
     return topic;
   }
 
@@ -187,15 +187,15 @@ public final class QuickstartCommand implements Callable<Integer> {
       awaitEnd(sending);
       progress.clear();
       if (run.outcomes().failed() > 0 || run.outcomes().done() != lines) {
-        throw new CommandFailure(
+        throw new CommandException(
             "of "
-                + Words.count(lines, "line")
+                + Formats.count(lines, "line")
                 + " only "
-                + Words.count(run.outcomes().done())
+                + Formats.count(run.outcomes().done())
                 + " were acknowledged; "
                 + run.outcomes().failures());
       }
-      say("%s lines acknowledged", Words.count(run.outcomes().done()));
+      say("%s lines acknowledged", Formats.count(run.outcomes().done()));
       return victim;
     } finally {
       thread.shutdownNow();
@@ -220,11 +220,11 @@ public final class QuickstartCommand implements Callable<Integer> {
     cluster.kill(victim);
     say(
         "kill -9 of broker %d, leader of partition %d, after %s acknowledged lines",
-        victim, first.partition(), Words.count(doneBefore));
+        victim, first.partition(), Formats.count(doneBefore));
     awaitShare(run, sending, START_AT_PERCENT, OUTAGE_LIMIT, progress);
     say(
         "%s lines acknowledged meanwhile by the other brokers; starting broker %d again",
-        Words.count(run.outcomes().done() - doneBefore), victim);
+        Formats.count(run.outcomes().done() - doneBefore), victim);
     cluster.start(victim, START_LIMIT, progress);
     say("broker %d is back", victim);
     return victim;
@@ -239,7 +239,7 @@ public final class QuickstartCommand implements Callable<Integer> {
         limit,
         () -> {
           if (progress.due()) {
-            progress.show("  " + Words.count(run.outcomes().done()) + " lines acknowledged");
+            progress.show("  " + Formats.count(run.outcomes().done()) + " lines acknowledged");
           }
           return run.outcomes().done() >= wanted || sending.isDone();
         });
@@ -250,8 +250,8 @@ public final class QuickstartCommand implements Callable<Integer> {
     try {
       sending.get(SEND_LIMIT.toMillis(), TimeUnit.MILLISECONDS);
     } catch (TimeoutException e) {
-      throw new CommandFailure(
-          "the sending did not end in " + Words.millis(SEND_LIMIT.toMillis()), e);
+      throw new CommandException(
+          "the sending did not end in " + Formats.millis(SEND_LIMIT.toMillis()), e);
     } catch (ExecutionException e) {
       if (e.getCause() instanceof IOException io) {
         throw io;
@@ -294,7 +294,7 @@ public final class QuickstartCommand implements Callable<Integer> {
           .run(root.progress());
     }
     KeyedComparison.Result result = comparison.result();
-    say("read back: %s records, written to %s", Words.count(result.got()), copy);
+    say("read back: %s records, written to %s", Formats.count(result.got()), copy);
     return result;
   }
 
@@ -305,12 +305,12 @@ public final class QuickstartCommand implements Callable<Integer> {
   private int verdict(TopicDescription topic, int victim, KeyedComparison.Result result) {
     say(
         "compared with the file: %s missing, %s twice, %s out of order, %s foreign -> %s",
-        Words.count(result.missing()),
-        Words.count(result.doubled()),
-        Words.count(result.outOfOrder()),
-        Words.count(result.foreign()),
+        Formats.count(result.missing()),
+        Formats.count(result.doubled()),
+        Formats.count(result.outOfOrder()),
+        Formats.count(result.foreign()),
         result.same() ? "the same" : "NOT THE SAME");
-    if (root.output().form() == Output.Form.table) {
+    if (root.output().format() == Output.Format.table) {
       hints(topic.name(), victim);
     } else {
       var fields = new LinkedHashMap<String, Object>();
@@ -329,7 +329,7 @@ public final class QuickstartCommand implements Callable<Integer> {
   }
 
   private void hints(String topic, int victim) {
-    root.output().say("\nThe cluster stays up. What to try next:");
+    root.output().message("\nThe cluster stays up. What to try next:");
     hint("cluster status", "brokers, leaders, lags, health");
     hint("consume " + topic + " --max 5 --format '%p:%o %k %v'", "some records with their places");
     hint("topic describe " + topic, "its settings, and what they promise");
@@ -339,11 +339,11 @@ public final class QuickstartCommand implements Callable<Integer> {
   }
 
   private void hint(String command, String what) {
-    root.output().say(String.format("  bin/millrace %-58s %s", command, what));
+    root.output().message(String.format("  bin/millrace %-58s %s", command, what));
   }
 
   private void say(String format, Object... values) {
-    root.output().say(String.format("%6.1f s  %s", seconds(), String.format(format, values)));
+    root.output().message(String.format("%6.1f s  %s", seconds(), String.format(format, values)));
   }
 
   private double seconds() {

@@ -6,17 +6,17 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.tools.BrokerWatch;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.Interrupts;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.BrokerWatch;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
 import java.time.Duration;
@@ -119,11 +119,11 @@ public final class ConsumeCommand implements Callable<Integer> {
     RecordFormat recordFormat =
         RecordFormat.parse(formatName(), Quantities.unescaped(keySeparator));
     if (max != null && max < 1) {
-      throw new UsageFailure("--max " + max + " is below 1; leave it out to read all");
+      throw new UsageException("--max " + max + " is below 1; leave it out to read all");
     }
     boolean asGroup = group.given();
     if (asGroup && !partitions.isEmpty()) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--partition " + partitions.get(0) + ": the group divides the partitions; leave it out");
     }
     if (asGroup) {
@@ -188,7 +188,7 @@ public final class ConsumeCommand implements Callable<Integer> {
             });
     try (var interrupts = new Interrupts(root, run::stop, INTERRUPT_GRACE_MILLIS)) {
       long records = run.run(root.progress());
-      root.progress().step(Words.count(records, "record") + " read");
+      root.progress().step(Formats.count(records, "record") + " read");
       return ExitCodes.OK;
     }
   }
@@ -197,7 +197,7 @@ public final class ConsumeCommand implements Callable<Integer> {
     if (format != null) {
       return format;
     }
-    return root.output().form() == Output.Form.json ? "json" : "value";
+    return root.output().format() == Output.Format.json ? "json" : "value";
   }
 
   private List<TopicPartition> wanted(MillraceClient client, StartPoint start)
@@ -210,7 +210,7 @@ public final class ConsumeCommand implements Callable<Integer> {
       Topics.requirePartition(topic, number, count);
     }
     if (start instanceof StartPoint.AtOffset && numbers.size() > 1) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--from "
               + from
               + ": an offset belongs to one partition and topic "
@@ -238,7 +238,7 @@ public final class ConsumeCommand implements Callable<Integer> {
       ends.forEach(
           (partition, end) -> {
             if (at.offset() > end) {
-              throw new CommandFailure(
+              throw new CommandException(
                   "--from "
                       + at.offset()
                       + " is beyond the end "

@@ -3,10 +3,10 @@ package io.millrace.tools.records;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.SignalException;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -78,7 +78,7 @@ public final class ConsumeRun {
   /**
    * Returns the number of records written.
    *
-   * @throws SignalFailure stopped before the ends that were asked for
+   * @throws SignalException stopped before the ends that were asked for
    */
   public long run(Progress progress) throws IOException {
     if (limits.ends() != null) {
@@ -95,11 +95,11 @@ public final class ConsumeRun {
           break;
         }
         progress.clear();
-        throw new SignalFailure(
+        throw new SignalException(
             "after "
-                + Words.count(records, "record")
+                + Formats.count(records, "record")
                 + ", before the end of "
-                + Words.count(unfinished.size(), "partition"));
+                + Formats.count(unfinished.size(), "partition"));
       }
       List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
       if (!polled.isEmpty()) {
@@ -114,9 +114,9 @@ public final class ConsumeRun {
       if (progress.due()) {
         double seconds = Math.max((System.nanoTime() - startNanos) / 1e9, 1e-3);
         progress.show(
-            Words.count(records, "record")
+            Formats.count(records, "record")
                 + ", "
-                + Words.count(Math.round(records / seconds))
+                + Formats.count(Math.round(records / seconds))
                 + " records/s");
       }
       if (full) {
@@ -133,15 +133,15 @@ public final class ConsumeRun {
           break;
         }
         progress.clear();
-        throw new CommandFailure(
+        throw new CommandException(
             "no record for "
-                + Words.millis(limits.idle().toMillis())
+                + Formats.millis(limits.idle().toMillis())
                 + " before the end of "
-                + Words.count(unfinished.size(), "partition")
+                + Formats.count(unfinished.size(), "partition")
                 + " ("
                 + reader.health().lines().findFirst().orElse("no further facts")
                 + "); "
-                + Words.count(records, "record")
+                + Formats.count(records, "record")
                 + " read");
       }
     }
@@ -174,7 +174,7 @@ public final class ConsumeRun {
         : lines.get(0)
             + (lines.size() == 1
                 ? ""
-                : " (and " + Words.count(lines.size() - 1, "further partition") + ")");
+                : " (and " + Formats.count(lines.size() - 1, "further partition") + ")");
   }
 
   private boolean flushed() throws IOException {

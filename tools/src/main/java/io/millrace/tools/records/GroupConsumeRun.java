@@ -8,8 +8,8 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.RetryableFailureException;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;
@@ -119,9 +119,9 @@ final class GroupConsumeRun {
   String summary(ConsumerStats stats) {
     double seconds = Math.max((System.nanoTime() - startNanos) / 1e9, 1e-3);
     StringBuilder text =
-        new StringBuilder(Words.count(stats.handled(), "record"))
+        new StringBuilder(Formats.count(stats.handled(), "record"))
             .append(" handled, ")
-            .append(Words.count(Math.round(stats.handled() / seconds)))
+            .append(Formats.count(Math.round(stats.handled() / seconds)))
             .append(" records/s");
     add(text, stats.failed(), "failed calls");
     add(text, stats.toRetryTopics(), "to retry topics");
@@ -133,7 +133,7 @@ final class GroupConsumeRun {
 
   private static void add(StringBuilder text, long count, String what) {
     if (count > 0) {
-      text.append(", ").append(Words.count(count)).append(' ').append(what);
+      text.append(", ").append(Formats.count(count)).append(' ').append(what);
     }
   }
 

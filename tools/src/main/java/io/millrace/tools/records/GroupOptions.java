@@ -6,8 +6,8 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -94,7 +94,7 @@ final class GroupOptions {
 
   private static void refuse(String option, Object value) {
     if (value != null) {
-      throw new UsageFailure((option + " " + value).strip() + " needs --group");
+      throw new UsageException((option + " " + value).strip() + " needs --group");
     }
   }
 
@@ -110,7 +110,7 @@ final class GroupOptions {
     Matcher matcher = PERCENT.matcher(failRate.strip());
     double percent = matcher.matches() ? Double.parseDouble(matcher.group(1)) : -1;
     if (percent < 0 || percent > 100) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--fail-rate '" + failRate + "' is no percentage from 0% to 100%; write it as 1%");
     }
     return percent / 100;
@@ -119,14 +119,14 @@ final class GroupOptions {
   /** Refuses what can not be meant, before anybody is asked. */
   void requireSense(String topic, StartPoint start, Long max) {
     if (max != null && ack == Ack.before) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--max "
               + max
               + " cannot be kept with --ack before: what is fetched beyond it counts as processed"
               + " already; leave --ack out, or use --timeout");
     }
     if (!group.matches(NAME)) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--group '"
               + (group.length() > MOST_CHARS ? group.substring(0, MOST_CHARS) + "..." : group)
               + "' is no name for a group; use up to "
@@ -141,7 +141,7 @@ final class GroupOptions {
 
   private static void requireAtLeastOne(String option, Integer value) {
     if (value != null && value < 1) {
-      throw new UsageFailure(option + " " + value + " is below 1; give at least 1");
+      throw new UsageException(option + " " + value + " is below 1; give at least 1");
     }
   }
 
@@ -167,7 +167,7 @@ final class GroupOptions {
       return OffsetSpec.atTime(at.millis());
     }
     if (start instanceof StartPoint.AtOffset at) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--from "
               + at.offset()
               + " is an offset, and a group may start at earliest, latest or a time; set offsets"

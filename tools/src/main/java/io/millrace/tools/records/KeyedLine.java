@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.UsageException;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
@@ -21,7 +21,7 @@ public record KeyedLine(byte[] key, byte[] value) {
      */
     public Parser(String separator) {
       if (separator != null && separator.isEmpty()) {
-        throw new UsageFailure("--key-separator is empty; give it, as in --key-separator '\\t'");
+        throw new UsageException("--key-separator is empty; give it, as in --key-separator '\\t'");
       }
       this.separator = separator == null ? null : separator.getBytes(StandardCharsets.UTF_8);
       this.shown = separator == null ? null : visible(separator);
@@ -33,7 +33,7 @@ public record KeyedLine(byte[] key, byte[] value) {
       }
       int at = indexOf(line, separator);
       if (at < 0) {
-        throw new CommandFailure(
+        throw new CommandException(
             "line "
                 + lineNumber
                 + " has no key separator "

@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -50,11 +50,11 @@ public final class LineReader {
         end++;
       }
       if (begun.size() + (end - position) > maxLineBytes) {
-        throw new CommandFailure(
+        throw new CommandException(
             "line "
                 + (lineNumber + 1)
                 + " is longer than "
-                + Words.count(maxLineBytes)
+                + Formats.count(maxLineBytes)
                 + " bytes, the most that a record can hold; split it");
       }
       begun.write(buffer, position, end - position);

@@ -4,17 +4,17 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.Interrupts;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
 import java.io.InputStream;
@@ -91,7 +91,7 @@ public final class ProduceCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     if (rate < 0) {
-      throw new UsageFailure("--rate " + rate + " is below 0; leave it out for no limit");
+      throw new UsageException("--rate " + rate + " is below 0; leave it out for no limit");
     }
     var parser =
         new KeyedLine.Parser(keySeparator == null ? null : Quantities.unescaped(keySeparator));
@@ -119,37 +119,37 @@ public final class ProduceCommand implements Callable<Integer> {
     // Every record under way is decided by its delivery timeout; then there is time to say how.
     long graceMillis = producerOptions.deliveryTimeout().plus(REPORT_TIME).toMillis();
     try (var interrupts = new Interrupts(root, run::stop, graceMillis)) {
-      CommandFailure badLine = null;
+      CommandException badLine = null;
       try {
         run.run(lines, progress);
-      } catch (CommandFailure e) {
+      } catch (CommandException e) {
         badLine = e;
       }
       report(run);
       Outcomes outcomes = run.outcomes();
       if (badLine != null) {
-        throw new CommandFailure(
+        throw new CommandException(
             badLine.getMessage()
                 + " ("
-                + Words.count(run.sent(), "line")
+                + Formats.count(run.sent(), "line")
                 + " before it: "
                 + summary(outcomes)
                 + ")");
       }
       if (outcomes.failed() > 0) {
-        throw new CommandFailure(failureText(outcomes, run.sent()));
+        throw new CommandException(failureText(outcomes, run.sent()));
       }
       if (outcomes.done() < run.sent()) {
-        throw new CommandFailure(
-            Words.count(run.sent() - outcomes.done(), "record")
+        throw new CommandException(
+            Formats.count(run.sent() - outcomes.done(), "record")
                 + " got no answer, so their outcome is unknown: "
                 + summary(outcomes));
       }
       if (!run.atEnd()) {
-        throw new SignalFailure(
+        throw new SignalException(
             run.sent() == 0
                 ? "before the first line; nothing was sent"
-                : "after line " + Words.count(run.sent()) + "; later lines were not sent");
+                : "after line " + Formats.count(run.sent()) + "; later lines were not sent");
       }
       return ExitCodes.OK;
     }
@@ -158,25 +158,25 @@ public final class ProduceCommand implements Callable<Integer> {
   private void report(ProduceRun run) {
     Outcomes outcomes = run.outcomes();
     double seconds = Math.max(run.seconds(), 1e-3);
-    if (root.output().form() == Output.Form.table) {
+    if (root.output().format() == Output.Format.table) {
       root.progress()
           .step(
               summary(outcomes)
                   + " in "
-                  + Words.millis(Math.round(seconds * 1_000))
+                  + Formats.millis(Math.round(seconds * 1_000))
                   + ", "
-                  + Words.count(Math.round(outcomes.done() / seconds))
+                  + Formats.count(Math.round(outcomes.done() / seconds))
                   + " records/s, "
-                  + Words.bytes(run.bytes() / seconds)
+                  + Formats.bytes(run.bytes() / seconds)
                   + "/s");
       for (Outcomes.Failure failure : outcomes.failures()) {
         root.terminal()
             .err()
             .println(
                 "  "
-                    + Words.count(failure.records(), "record")
+                    + Formats.count(failure.records(), "record")
                     + " "
-                    + Words.of(failure.outcome())
+                    + Formats.of(failure.outcome())
                     + ", the first from line "
                     + failure.firstRecord()
                     + ": "
@@ -196,11 +196,11 @@ public final class ProduceCommand implements Callable<Integer> {
   }
 
   private static String summary(Outcomes outcomes) {
-    return Words.count(outcomes.done())
+    return Formats.count(outcomes.done())
         + " done, "
-        + Words.count(outcomes.notDone())
+        + Formats.count(outcomes.notDone())
         + " not done, "
-        + Words.count(outcomes.unknown())
+        + Formats.count(outcomes.unknown())
         + " unknown";
   }
 
@@ -211,13 +211,13 @@ public final class ProduceCommand implements Callable<Integer> {
             .min(Comparator.comparingLong(Outcomes.Failure::firstRecord))
             .orElseThrow();
     String counts =
-        Words.count(outcomes.failed())
+        Formats.count(outcomes.failed())
             + " of "
-            + Words.count(sent, "record")
+            + Formats.count(sent, "record")
             + " failed: "
             + summary(outcomes)
             + "; lines after "
-            + Words.count(sent)
+            + Formats.count(sent)
             + " were not sent";
     if (first.code() != ErrorCode.NOT_SENT_IN_TIME && first.code() != ErrorCode.DELIVERY_TIMEOUT) {
       return counts + ". First error: line " + first.firstRecord() + ": " + first.text();
@@ -235,7 +235,7 @@ public final class ProduceCommand implements Callable<Integer> {
 
   private void requireReadable() {
     if (file != null && (!Files.isReadable(file) || Files.isDirectory(file))) {
-      throw new CommandFailure(
+      throw new CommandException(
           "--file " + file + " can not be read; check the path and its rights");
     }
   }
@@ -266,7 +266,7 @@ public final class ProduceCommand implements Callable<Integer> {
     for (String text : texts) {
       int equals = text.indexOf('=');
       if (equals < 1) {
-        throw new UsageFailure("--header '" + text + "' is not KEY=VALUE");
+        throw new UsageException("--header '" + text + "' is not KEY=VALUE");
       }
       parsed.add(
           new RecordHeader(

@@ -3,9 +3,10 @@ package io.millrace.tools.records;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -36,7 +37,7 @@ public final class ProduceRun {
   private final Producer producer;
   private final Target target;
   private final KeyedLine.Parser parser;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final long maxBlockMillis;
   private final Duration quiet;
   private final Outcomes outcomes = new Outcomes();
@@ -66,7 +67,7 @@ public final class ProduceRun {
     this.producer = producer;
     this.target = target;
     this.parser = parser;
-    this.pacer = new Pacer(recordsPerSecond);
+    this.pacer = new Throttler(recordsPerSecond);
     this.maxBlockMillis = maxBlockMillis;
   }
 
@@ -111,9 +112,9 @@ public final class ProduceRun {
       if (silentNanos >= quiet.toNanos() && progress.due()) {
         progress.show(
             "waiting: nothing acknowledged for "
-                + Words.millis(silentNanos / 1_000_000)
+                + Formats.millis(silentNanos / 1_000_000)
                 + ", "
-                + Words.count(sent - done - outcomes.failed(), "record")
+                + Formats.count(sent - done - outcomes.failed(), "record")
                 + " under way; see: bin/millrace cluster status");
       }
     }
@@ -175,9 +176,9 @@ public final class ProduceRun {
     return String.format(
         Locale.ROOT,
         "sent %s, done %s, %s records/s, %s/s",
-        Words.count(sent),
-        Words.count(outcomes.done()),
-        Words.count(Math.round(outcomes.done() / seconds)),
-        Words.bytes(bytes / seconds));
+        Formats.count(sent),
+        Formats.count(outcomes.done()),
+        Formats.count(Math.round(outcomes.done() / seconds)),
+        Formats.bytes(bytes / seconds));
   }
 }

@@ -2,8 +2,8 @@ package io.millrace.tools.records;
 
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.batch.Compression;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
@@ -65,7 +65,7 @@ public final class ProducerOptions {
   /** Refuses what can not be meant, before anybody is asked. */
   public void requireSense() {
     if (batchBytes < LEAST_BATCH_BYTES || batchBytes > MOST_BATCH_BYTES) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--batch-bytes "
               + batchBytes
               + " is not in "
@@ -74,7 +74,7 @@ public final class ProducerOptions {
               + MOST_BATCH_BYTES);
     }
     if (bufferBytes < batchBytes) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--buffer-bytes " + bufferBytes + " is below --batch-bytes " + batchBytes);
     }
     Quantities.requireMillis("--linger", linger, Duration.ZERO, Duration.ofMinutes(1));

@@ -2,9 +2,9 @@ package io.millrace.tools.records;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.Output;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.ByteBuffer;
@@ -28,7 +28,7 @@ public interface RecordFormat {
       case "json" -> new Json();
       default -> {
         if (text.indexOf('%') < 0) {
-          throw new UsageFailure(
+          throw new UsageException(
               "--format '"
                   + text
                   + "' is not value, key-value, json, or a text with %k %v %o %p %t %T %h");
@@ -71,7 +71,7 @@ public interface RecordFormat {
           continue;
         }
         if (++i == plain.length()) {
-          throw new UsageFailure("--format '" + text + "' ends with a single %; write %% for it");
+          throw new UsageException("--format '" + text + "' ends with a single %; write %% for it");
         }
         if (plain.charAt(i) == '%') {
           literal.append('%');
@@ -97,7 +97,7 @@ public interface RecordFormat {
         case 'T' -> (record, out) -> Part.text(record.topic()).write(record, out);
         case 'h' -> (record, out) -> Part.text(headers(record.headers())).write(record, out);
         default ->
-            throw new UsageFailure(
+            throw new UsageException(
                 "--format '"
                     + format
                     + "': %"

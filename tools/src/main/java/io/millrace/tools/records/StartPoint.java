@@ -1,6 +1,6 @@
 package io.millrace.tools.records;
 
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -38,7 +38,7 @@ public sealed interface StartPoint {
     try {
       return new AtTime(time(text, zone));
     } catch (DateTimeException | ArithmeticException e) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--from '"
               + text
               + "' is not earliest, latest, an offset, @milliseconds, or a time such as"

@@ -3,11 +3,11 @@ package io.millrace.tools.topic;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -38,7 +38,7 @@ final class AlterCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (retention.isEmpty()) {
-      throw new UsageFailure(
+      throw new UsageException(
           "nothing to change: give --retention-time, --retention-bytes, --segment-bytes,"
               + " --segment-time or --max-partition-bytes");
     }

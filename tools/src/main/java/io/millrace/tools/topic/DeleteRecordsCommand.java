@@ -5,12 +5,12 @@ import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -84,14 +84,15 @@ final class DeleteRecordsCommand implements Callable<Integer> {
 
   private void checkUsage() {
     if (!bound.all && partition == null) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--before " + bound.before + " needs --partition: each partition has its own offsets");
     }
     if (!bound.all && bound.before < 0) {
-      throw new UsageFailure("--before " + bound.before + " is below 0, the first offset there is");
+      throw new UsageException(
+          "--before " + bound.before + " is below 0, the first offset there is");
     }
     if (partition != null && partition < 0) {
-      throw new UsageFailure("--partition " + partition + " is below 0, the first partition");
+      throw new UsageException("--partition " + partition + " is below 0, the first partition");
     }
   }
 

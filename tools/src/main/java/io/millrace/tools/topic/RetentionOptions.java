@@ -1,7 +1,7 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.TopicChange;
-import io.millrace.tools.Quantities;
+import io.millrace.tools.cli.Quantities;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.stream.Stream;

@@ -1,7 +1,7 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
 
 /** How long a topic keeps its records, in words. */
 final class RetentionSummary {
@@ -16,15 +16,15 @@ final class RetentionSummary {
         topic.retentionMillis() == 0
             ? ""
             : "go when they are older than "
-                + Words.millis(topic.retentionMillis())
+                + Formats.millis(topic.retentionMillis())
                 + ", at most "
-                + Words.millis(topic.segmentMillis() + SLACK_MILLIS)
+                + Formats.millis(topic.segmentMillis() + SLACK_MILLIS)
                 + " later";
     String size =
         topic.retentionBytes() == 0
             ? ""
             : "go, the oldest first, when a partition holds more than "
-                + Words.bytes(topic.retentionBytes())
+                + Formats.bytes(topic.retentionBytes())
                 + "; at least four fifths of that stay";
     if (age.isEmpty() && size.isEmpty()) {
       return "stay until they are deleted with `topic delete-records`, or with the topic";

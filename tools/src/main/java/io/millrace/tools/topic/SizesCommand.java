@@ -8,12 +8,12 @@ import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -63,7 +63,7 @@ final class SizesCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     if (segments && topic == null) {
-      throw new UsageFailure("--segments needs a TOPIC");
+      throw new UsageException("--segments needs a TOPIC");
     }
     try (MillraceClient client = connect.connect(root)) {
       Function<BrokerReplica, String> directories =

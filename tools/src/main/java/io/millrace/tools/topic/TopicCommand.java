@@ -5,12 +5,12 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.Calls;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -107,7 +107,7 @@ public final class TopicCommand implements Runnable {
       var rows = new Rows(List.of("topic", "partitions", "replicas", "fsync"));
       for (TopicDescription topic : request(Topics::all)) {
         rows.add(
-            topic.name(), topic.partitions().size(), topic.replicas(), Words.of(topic.fsync()));
+            topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
       }
       root.output().rows(rows);
       return ExitCodes.OK;
@@ -171,7 +171,7 @@ public final class TopicCommand implements Runnable {
     fields.put("topic", topic.name());
     fields.put("id", topic.id().toString());
     fields.put("replicas", topic.replicas());
-    fields.put("fsync", Words.of(topic.fsync()));
+    fields.put("fsync", Formats.of(topic.fsync()));
     fields.put("fsyncIntervalMillis", topic.fsyncIntervalMillis());
     fields.put("segmentBytes", topic.segmentBytes());
     fields.put("maxRecordBytes", topic.maxRecordBytes());

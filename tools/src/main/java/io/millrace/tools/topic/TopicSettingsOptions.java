@@ -4,10 +4,10 @@ import io.millrace.broker.cluster.TopicSettingsRules;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -87,7 +87,7 @@ public final class TopicSettingsOptions {
         maxRecordBytes,
         TopicSettingsRules.MIN_MAX_RECORD_BYTES + " to " + TopicSettingsRules.MAX_MAX_RECORD_BYTES);
     if (Long.valueOf(0).equals(retention.segmentMillis())) {
-      throw new UsageFailure(
+      throw new UsageException(
           "--segment-time 0 can not be given to a new topic; leave it out, or use topic alter"
               + " afterwards");
     }
@@ -125,7 +125,10 @@ public final class TopicSettingsOptions {
     require(topic, "--partitions", partitions, topic.partitions().size());
     require(topic, "--replicas", replicas, topic.replicas());
     require(
-        topic, "--fsync", fsync == null ? null : Words.of(fsync.policy), Words.of(topic.fsync()));
+        topic,
+        "--fsync",
+        fsync == null ? null : Formats.of(fsync.policy),
+        Formats.of(topic.fsync()));
     require(topic, "--fsync-interval", millisOf(fsyncInterval), (long) topic.fsyncIntervalMillis());
     require(topic, "--segment-bytes", retention.segmentBytes(), topic.segmentBytes());
     require(topic, "--max-record-bytes", maxRecordBytes, (long) topic.maxRecordBytes());
@@ -149,7 +152,7 @@ public final class TopicSettingsOptions {
   /** On the wire 0 means "not said", so the cluster would take its default for it. */
   private static void requireAboveZero(String option, Number value, String limits) {
     if (value != null && value.longValue() <= 0) {
-      throw new UsageFailure(
+      throw new UsageException(
           option + " " + value + " is not in " + limits + "; leave it out for the default");
     }
   }
@@ -157,7 +160,7 @@ public final class TopicSettingsOptions {
   private static void require(
       TopicDescription topic, String option, Object requested, Object actual) {
     if (requested != null && !requested.equals(actual)) {
-      throw new CommandFailure(
+      throw new CommandException(
           option
               + " says "
               + requested

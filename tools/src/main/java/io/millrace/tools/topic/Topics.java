@@ -7,9 +7,9 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -48,7 +48,7 @@ public final class Topics {
   /**
    * The topic, which must exist.
    *
-   * @throws CommandFailure when it does not, with the nearest name that does
+   * @throws CommandException when it does not, with the nearest name that does
    */
   public static TopicDescription existing(Admin admin, String topic, Duration requestTimeout)
       throws InterruptedException {
@@ -63,13 +63,13 @@ public final class Topics {
   /** Refuses a partition that the topic does not have. */
   public static void requirePartition(String topic, int partition, int partitions) {
     if (partition < 0 || partition >= partitions) {
-      throw new CommandFailure(
+      throw new CommandException(
           "topic "
               + topic
               + " has no partition "
               + partition
               + "; its "
-              + Words.count(partitions, "partition")
+              + Formats.count(partitions, "partition")
               + (partitions == 1 ? " is 0" : " are 0 to " + (partitions - 1)));
     }
   }
@@ -88,7 +88,7 @@ public final class Topics {
       failure.addSuppressed(unlisted);
       return failure;
     }
-    return new CommandFailure(unknown(failure.getMessage(), topic, names), failure);
+    return new CommandException(unknown(failure.getMessage(), topic, names), failure);
   }
 
   static String unknown(String message, String topic, List<String> names) {

@@ -14,8 +14,8 @@ import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.produce.Murmur2;
-import io.millrace.tools.Calls;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.Formats;
 import io.millrace.tools.dlq.DeadLetters;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -79,9 +79,9 @@ final class CopySearch {
     }
 
     String description() {
-      String looked = Words.count(read, "record") + " looked at";
+      String looked = Formats.count(read, "record") + " looked at";
       if (stopReason != null) {
-        looked += ", " + Words.count(notRead, "record") + " not: " + stopReason;
+        looked += ", " + Formats.count(notRead, "record") + " not: " + stopReason;
       }
       return looked + (removed ? "; older ones are no longer in the log" : "");
     }
@@ -197,11 +197,11 @@ final class CopySearch {
       left.forEach(tp -> reader.seek(tp, positions.get(tp)));
       while (!left.isEmpty()) {
         if (read >= bounds.records()) {
-          stopReason = "the search ends after " + Words.count(bounds.records(), "record");
+          stopReason = "the search ends after " + Formats.count(bounds.records(), "record");
           return;
         }
         if (System.nanoTime() - began >= leftNanos) {
-          stopReason = "the search ends after " + Words.millis(bounds.time().toMillis());
+          stopReason = "the search ends after " + Formats.millis(bounds.time().toMillis());
           return;
         }
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(POLL_MILLIS)) {

@@ -4,7 +4,7 @@ import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetRange;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Formats;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -135,7 +135,7 @@ record DeliveryStatus(
   private static String failures(RecordCopy copy) {
     String reason = copy.headers().reason();
     return "failed after "
-        + Words.count(copy.headers().attempts(), "attempt")
+        + Formats.count(copy.headers().attempts(), "attempt")
         + (reason == null ? "" : ": " + reason.lines().findFirst().orElse(""));
   }
 
@@ -184,7 +184,7 @@ record DeliveryStatus(
           "below the log start "
               + offsets.getLogStart()
               + " and not processed: lost to this group, as "
-              + Words.count(offsets.getRecordsLost(), "record")
+              + Formats.count(offsets.getRecordsLost(), "record")
               + " here in all");
     }
     State state = stateOf(offsets, offset);
@@ -208,7 +208,7 @@ record DeliveryStatus(
                       + offsets.getFenceEpoch();
         });
     if (holder != null && holder.getSilentMillis() >= 0) {
-      detail.add("last heard of " + Words.millis(holder.getSilentMillis()) + " ago");
+      detail.add("last heard of " + Formats.millis(holder.getSilentMillis()) + " ago");
     }
     addNotes(query, offsets, holder, detail);
     boolean retry = query.ownDueMillis() > 0;
@@ -251,7 +251,7 @@ record DeliveryStatus(
             (general || itself ? "" : "behind offset " + note.getOffset() + " of its key: ")
                 + note.getText()
                 + ", for "
-                + Words.millis(note.getSinceMillis()));
+                + Formats.millis(note.getSinceMillis()));
       }
     }
   }

@@ -1,7 +1,7 @@
 package io.millrace.tools.where;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -13,7 +13,7 @@ record RecordLocation(String topic, int partition, long offset) {
   static RecordLocation parse(String text) {
     Matcher matcher = FORM.matcher(text);
     if (!matcher.matches()) {
-      throw new UsageFailure(
+      throw new UsageException(
           "'" + text + "' is not TOPIC/PARTITION/OFFSET; write it as in orders/0/4711");
     }
     return new RecordLocation(

@@ -19,14 +19,14 @@ import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.time.Instant;
@@ -94,13 +94,13 @@ public final class WhereCommand implements Callable<Integer> {
   public Integer call() throws InterruptedException {
     RecordLocation location = RecordLocation.parse(record);
     if (searchRecords < 0) {
-      throw new UsageFailure("--search-records " + searchRecords + " is below 0");
+      throw new UsageException("--search-records " + searchRecords + " is below 0");
     }
     try (MillraceClient client = connect.connect(root)) {
       show(client, location);
     }
     if (!errors.isEmpty()) {
-      throw new CommandFailure("incomplete: " + String.join("; ", errors));
+      throw new CommandException("incomplete: " + String.join("; ", errors));
     }
     return ExitCodes.OK;
   }
@@ -114,7 +114,7 @@ public final class WhereCommand implements Callable<Integer> {
     long start = offset(admin, tp, OffsetSpec.earliest());
     long end = offset(admin, tp, OffsetSpec.latest());
     if (location.offset() >= end) {
-      throw new CommandFailure(
+      throw new CommandException(
           location + " is not written yet: the committed end of " + tp + " is " + end);
     }
     // Read first: what groups have done by then can only be more.
@@ -159,7 +159,7 @@ public final class WhereCommand implements Callable<Integer> {
       reader.seek(tp, location.offset());
       List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
       if (records.isEmpty()) {
-        throw new CommandFailure(location + " cannot be read: " + reader.health());
+        throw new CommandException(location + " cannot be read: " + reader.health());
       }
       return records.get(0).offset() == location.offset() ? records.get(0) : null;
     }
@@ -309,7 +309,7 @@ public final class WhereCommand implements Callable<Integer> {
     root.output().fields(fields);
     if (statuses.isEmpty()) {
       root.output()
-          .say(
+          .message(
               onlyGroup == null
                   ? "no group has read this partition"
                   : "group " + onlyGroup + " has nothing at this partition");

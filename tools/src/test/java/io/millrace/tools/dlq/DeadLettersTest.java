@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.ProcessedRange;
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -28,7 +28,7 @@ class DeadLettersTest {
             () ->
                 DeadLetters.requireMarked(
                     PARTITION, dealtWith, new CommittedOffset(5, List.of(), "")))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageStartingWith("2 letters of t.g.dlq-0 could not be marked");
     assertThatThrownBy(() -> DeadLetters.requireMarked(PARTITION, dealtWith, null))
         .hasMessageStartingWith("4 letters");

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.ClusterSecretFile;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.TestTerminal;
+import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

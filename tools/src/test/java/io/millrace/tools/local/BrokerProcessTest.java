@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.local.ProcessIdentity.State;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -71,7 +73,7 @@ class BrokerProcessTest {
               await().until(() -> broker.isGone());
               broker.isReady(starting);
             })
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("broker 2 (process ")
         .hasMessageContaining("ended while starting: data.dir x belongs to another cluster")
         .hasMessageContaining(home.logFile(2).toString());
@@ -104,7 +106,7 @@ class BrokerProcessTest {
     assertThat(broker.state()).isEqualTo(State.GONE);
     assertThat(broker.pid()).isEmpty();
     assertThatThrownBy(broker::kill)
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("broker 2 is not running");
   }
 

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.admin.ClusterDescription;
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -28,7 +28,7 @@ class ClusterSurveyTest {
   @Test
   void aBrokerThatHasHeardNothingYetIsNoClusterWithoutBrokers() {
     assertThatThrownBy(() -> ClusterSurvey.of(cluster()))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageStartingWith("broker 3 answers, but does not know the cluster yet");
   }
 }

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.UsageException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -113,7 +113,7 @@ class FaultPlanTest {
   @MethodSource("wrong")
   void isRefusedWithWhatToWrite(String name, Runnable plan, String expected) {
     assertThatThrownBy(plan::run)
-        .isInstanceOfAny(UsageFailure.class, CommandFailure.class)
+        .isInstanceOfAny(UsageException.class, CommandException.class)
         .hasMessageContaining(expected);
   }
 

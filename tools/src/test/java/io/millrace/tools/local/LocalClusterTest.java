@@ -8,10 +8,12 @@ import io.millrace.broker.DirectoryLock;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Terminal;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Terminal;
+import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.reflect.Proxy;
@@ -86,10 +88,10 @@ class LocalClusterTest {
     create(3);
 
     assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(1, null)))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("holds a cluster of 3 brokers, not 1");
     assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(null, 1_234)))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("not 1234; leave --base-port out");
     assertThat(LocalCluster.openOrCreate(home, LocalCluster.Plan.unstated()).file().brokers())
         .hasSize(3);
@@ -135,7 +137,7 @@ class LocalClusterTest {
       int port = taken.getLocalPort();
 
       assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(1, port)))
-          .isInstanceOf(CommandFailure.class)
+          .isInstanceOf(CommandException.class)
           .hasMessageContaining("port " + port + " of broker 1")
           .hasMessageContaining("--base-port");
     }
@@ -150,7 +152,7 @@ class LocalClusterTest {
     try (var taken = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
       assertThat(taken.isBound()).isTrue();
       assertThatThrownBy(() -> cluster.start(1, Duration.ofSeconds(5), quiet()))
-          .isInstanceOf(CommandFailure.class)
+          .isInstanceOf(CommandException.class)
           .hasMessageContaining("port " + port + " of broker 1")
           .hasMessageContaining("end the program that has it, then start again")
           .hasMessageNotContaining("--base-port");
@@ -166,7 +168,7 @@ class LocalClusterTest {
   @Test
   void portsBeyondTheLastAreRefused() {
     assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(3, 65_534)))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("--base-port 65534 with 3 brokers leaves the ports from 1 to 65535");
   }
 
@@ -192,7 +194,7 @@ class LocalClusterTest {
         .write(ProcessIdentity.of(ProcessHandle.current().pid()).orElseThrow());
 
     assertThatThrownBy(new BrokerStarter(home, cluster.file())::requireSecret)
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining(home.secretFile() + " is missing while broker 2 runs; put it back");
     assertThat(home.secretFile()).doesNotExist();
   }
@@ -202,7 +204,7 @@ class LocalClusterTest {
     LocalCluster cluster = create(3);
 
     assertThatThrownBy(() -> cluster.kill(7))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("there is no broker 7; this cluster has 1, 2, 3");
   }
 
@@ -211,7 +213,7 @@ class LocalClusterTest {
     LocalCluster cluster = create(3);
 
     assertThatThrownBy(cluster::requireRunning)
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessage(
             "no broker of the cluster in "
                 + home.directory()
@@ -221,7 +223,7 @@ class LocalClusterTest {
         .write(ProcessIdentity.of(ProcessHandle.current().pid()).orElseThrow());
     cluster.requireRunning();
     assertThatThrownBy(cluster::requireWhole)
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageStartingWith("broker 2 does not run, and all of the cluster are needed")
         .hasMessageEndingWith("millrace cluster start 2");
   }
@@ -234,7 +236,7 @@ class LocalClusterTest {
     Files.writeString(votes, "votes");
 
     assertThatThrownBy(() -> cluster.wipe(1))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("broker 1 is the whole cluster");
     assertThat(votes).hasContent("votes");
   }
@@ -298,7 +300,7 @@ class LocalClusterTest {
     LocalCluster cluster = createOneThatCanNotStart();
 
     assertThatThrownBy(() -> cluster.up(Duration.ofSeconds(30), quiet()))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("ended while starting: Unrecognized VM option")
         .hasMessageEndingWith("; nothing of the new cluster was kept")
         .hasMessageNotContaining("broker.log");
@@ -397,10 +399,10 @@ class LocalClusterTest {
     Files.writeString(home.directory(), "a letter");
 
     assertThatThrownBy(() -> create(1))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessage(home.directory() + " is a file; name a directory for the cluster with --home");
     assertThatThrownBy(() -> LocalCluster.open(home))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining(home.directory() + ", which is a file");
     assertThat(home.directory()).hasContent("a letter");
   }
@@ -412,7 +414,7 @@ class LocalClusterTest {
                 LocalCluster.openOrCreate(
                     home,
                     new LocalCluster.Plan(1, null, "no.such.host.invalid", null, List.of(), null)))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("--host no.such.host.invalid can not be looked up");
     assertThat(home.directory()).doesNotExist();
   }
@@ -421,7 +423,7 @@ class LocalClusterTest {
   void portsAreCheckedWithoutOverflow() {
     for (int port : new int[] {0, -1, 65_534, Integer.MAX_VALUE, Integer.MIN_VALUE}) {
       assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(3, port)))
-          .isInstanceOf(CommandFailure.class)
+          .isInstanceOf(CommandException.class)
           .hasMessageContaining("--base-port " + port + " with 3 brokers leaves the ports");
     }
   }
@@ -432,7 +434,7 @@ class LocalClusterTest {
 
     for (int port : new int[] {0, -5, 65_536}) {
       assertThatThrownBy(() -> cluster.add(port, Duration.ofSeconds(1), quiet()))
-          .isInstanceOf(UsageFailure.class)
+          .isInstanceOf(UsageException.class)
           .hasMessageContaining("--port " + port + " is not in 1 to 65535");
     }
     assertThat(LocalCluster.open(home).file().brokers()).hasSize(1);
@@ -443,7 +445,7 @@ class LocalClusterTest {
     for (String heap : List.of("0", "1k", "512", "63m", "big", "-1g", "")) {
       assertThatThrownBy(() -> LocalCluster.requireHeapSize(heap))
           .as(heap)
-          .isInstanceOf(UsageFailure.class)
+          .isInstanceOf(UsageException.class)
           .hasMessageStartingWith("--heap ");
     }
     LocalCluster.requireHeapSize("64m");
@@ -458,7 +460,7 @@ class LocalClusterTest {
     Files.writeString(home.clusterFile(), text.replace("\"version\": 1", "\"version\": 2"));
 
     assertThatThrownBy(() -> LocalCluster.open(home))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("its version is 2, this command knows 1");
   }
 }

@@ -10,7 +10,7 @@ import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaPlace;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -49,7 +49,7 @@ class ReassignCommandTest {
         .doesNotThrowAnyException();
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, metadata(List.of(1, 4), List.of(2, 3))))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageStartingWith("not where the plan has them: t/1;");
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, MetadataResponse.getDefaultInstance()))

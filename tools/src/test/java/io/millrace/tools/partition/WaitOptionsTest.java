@@ -3,9 +3,9 @@ package io.millrace.tools.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Terminal;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Terminal;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -55,7 +55,7 @@ class WaitOptionsTest {
     WaitOptions wait = parsed("--timeout", "1ms");
 
     assertThatThrownBy(() -> wait.await(() -> "broker 1 still has 2 replicas", PROGRESS))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageStartingWith("broker 1 still has 2 replicas after 1 ms; the brokers go on");
   }
 }

@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.Terminal;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Terminal;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -157,7 +157,7 @@ class ConsumeRunTest {
     var run = stoppedAtFirst(new ConsumeRun.Limits(Map.of(P0, 2L, P1, 0L), 0, NO_LIMIT));
 
     assertThatThrownBy(() -> run(run))
-        .isInstanceOf(SignalFailure.class)
+        .isInstanceOf(SignalException.class)
         .hasMessage("stopped by a signal after 1 record, before the end of 1 partition");
   }
 
@@ -208,7 +208,7 @@ class ConsumeRunTest {
 
     assertThatThrownBy(
             () -> run(new ConsumeRun.Limits(Map.of(P0, 5L, P1, 0L), 0, Duration.ofMillis(50))))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("no record for 50 ms before the end of 1 partition")
         .hasMessageContaining("NOT_LEADER")
         .hasMessageContaining("1 record read");

@@ -3,8 +3,8 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.UsageException;
 import java.nio.charset.StandardCharsets;
 import org.junit.jupiter.api.Test;
 
@@ -44,13 +44,13 @@ class KeyedLineTest {
   @Test
   void aLineWithoutItIsNamedWithWhatToDo() {
     assertThatThrownBy(() -> new KeyedLine.Parser("\t").parse(bytes("no tab"), 17))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("line 17 has no key separator '\\t'")
         .hasMessageContaining("--key-separator");
   }
 
   @Test
   void anEmptySeparatorIsRefused() {
-    assertThatThrownBy(() -> new KeyedLine.Parser("")).isInstanceOf(UsageFailure.class);
+    assertThatThrownBy(() -> new KeyedLine.Parser("")).isInstanceOf(UsageException.class);
   }
 }

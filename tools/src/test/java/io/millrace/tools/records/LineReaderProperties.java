@@ -3,7 +3,7 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -72,7 +72,7 @@ class LineReaderProperties {
     assertThat(reader.next()).hasSize(5);
 
     assertThatThrownBy(reader::next)
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("line 2 is longer than 1,000 bytes");
   }
 }

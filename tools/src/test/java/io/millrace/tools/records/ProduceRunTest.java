@@ -11,9 +11,9 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Terminal;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Terminal;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -236,7 +236,7 @@ class ProduceRunTest {
   @Test
   void linesBeforeABadOneAreDecidedWhenItIsReported() {
     assertThatThrownBy(() -> send("a:1\nbad\na:3\n"))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("line 2 has no key separator");
 
     assertThat(producer.records).hasSize(1);

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.gson.JsonParser;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -83,13 +83,13 @@ class RecordFormatTest {
   @Test
   void whatIsNotKnownIsRefusedWithTheForms() {
     assertThatThrownBy(() -> RecordFormat.parse("values", "\t"))
-        .isInstanceOf(UsageFailure.class)
+        .isInstanceOf(UsageException.class)
         .hasMessageContaining("--format 'values' is not value, key-value, json");
     assertThatThrownBy(() -> RecordFormat.parse("%q", "\t"))
-        .isInstanceOf(UsageFailure.class)
+        .isInstanceOf(UsageException.class)
         .hasMessageContaining("%q is not known");
     assertThatThrownBy(() -> RecordFormat.parse("%k %", "\t"))
-        .isInstanceOf(UsageFailure.class)
+        .isInstanceOf(UsageException.class)
         .hasMessageContaining("ends with a single %");
   }
 }

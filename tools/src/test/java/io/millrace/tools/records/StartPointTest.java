@@ -3,7 +3,7 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import java.time.ZoneId;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -45,7 +45,7 @@ class StartPointTest {
       })
   void everythingElseIsRefusedWithTheForms(String text) {
     assertThatThrownBy(() -> parse(text))
-        .isInstanceOf(UsageFailure.class)
+        .isInstanceOf(UsageException.class)
         .hasMessageContaining("--from '" + text + "' is not earliest, latest, an offset");
   }
 }

@@ -3,7 +3,7 @@ package io.millrace.tools.where;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.UsageFailure;
+import io.millrace.tools.cli.UsageException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -22,7 +22,7 @@ class RecordLocationTest {
       strings = {"orders", "orders/1", "orders/1/", "orders/-1/2", "/1/2", "a/b/1/2", "orders/1/x"})
   void anythingElseIsRefusedWithAnExample(String text) {
     assertThatThrownBy(() -> RecordLocation.parse(text))
-        .isInstanceOf(UsageFailure.class)
+        .isInstanceOf(UsageException.class)
         .hasMessageContaining("'" + text + "'")
         .hasMessageContaining("orders/0/4711");
   }

@@ -6,13 +6,13 @@ import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
-import io.millrace.tools.load.LoadRecords;
-import io.millrace.tools.load.LoadVerifier;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.fault.LoadRecords;
+import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.local.LocalCluster;
 import io.millrace.tools.local.ReplicaSync;
 import java.io.IOException;
@@ -110,7 +110,8 @@ final class FailoverBench {
    * One run.
    *
    * @return empty: it was stopped
-   * @throws CommandFailure when the cluster is not fit to be measured, or does not become so again
+   * @throws CommandException when the cluster is not fit to be measured, or does not become so
+   *     again
    */
   Optional<FailoverRun> run(int number) throws IOException, InterruptedException {
     ReplicaSync.await(cluster, plan.limit());
@@ -130,9 +131,9 @@ final class FailoverBench {
         if (stopped) {
           return Optional.empty();
         }
-        throw new CommandFailure(
+        throw new CommandException(
             "acknowledgements did not come steadily in "
-                + Words.millis(plan.limit().toMillis())
+                + Formats.millis(plan.limit().toMillis())
                 + " before the fault of run "
                 + number
                 + "; errors: "
@@ -140,7 +141,7 @@ final class FailoverBench {
       }
       int victim = awaitLeader();
       if (victim == 0) {
-        throw new CommandFailure(
+        throw new CommandException(
             "no broker knows who leads " + topic.name() + " although it acknowledges records");
       }
       boolean metadataLeader =
@@ -242,11 +243,11 @@ final class FailoverBench {
       }
       boolean recovered =
           traffic.awaitFlow(resumedNanos, plan.after(), plan.limit(), this::stopped);
-      Map<Long, StaleLeaderProbe.Answer> answers = probes.answers();
+      Map<Long, StaleLeaderProbe.Response> answers = probes.answers();
       return new Hurt(
           faultNanos,
           recovered,
-          StaleCheck.judge(traffic.acks().all(), oldTerm, probes.sent, answers.values()));
+          StaleCheck.check(traffic.acks().all(), oldTerm, probes.sent, answers.values()));
     }
   }
 
@@ -283,19 +284,19 @@ final class FailoverBench {
     }
 
     /** Waits for the answers and tells the verifier; what has none is unknown. */
-    Map<Long, StaleLeaderProbe.Answer> answers() throws InterruptedException {
+    Map<Long, StaleLeaderProbe.Response> answers() throws InterruptedException {
       Waits.until(
-          PROBE_ANSWERS_LIMIT, () -> probe.answers().size() == sent || probe.ended() != null);
-      Map<Long, StaleLeaderProbe.Answer> answers = probe.answers();
+          PROBE_ANSWERS_LIMIT, () -> probe.responses().size() == sent || probe.ended() != null);
+      Map<Long, StaleLeaderProbe.Response> answers = probe.responses();
       for (long number = 0; number < sent; number++) {
-        StaleLeaderProbe.Answer answer = answers.get(number);
+        StaleLeaderProbe.Response answer = answers.get(number);
         if (answer == null) {
           verifier.unknown(PROBE_KEY, number);
         } else if (answer.acked()) {
           verifier.acked(PROBE_KEY, number, 0, answer.offset());
         } else {
           switch (answer.error().outcome()) {
-            case NOT_DONE -> verifier.refused(PROBE_KEY, number);
+            case NOT_DONE -> verifier.rejected(PROBE_KEY, number);
             default -> verifier.unknown(PROBE_KEY, number);
           }
         }

@@ -4,18 +4,18 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.Interrupts;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Output;
-import io.millrace.tools.Progress;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.time.Duration;
@@ -128,10 +128,10 @@ public final class FailoverCommand implements Callable<Integer> {
     LocalCluster cluster = LocalCluster.open(root.home());
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
-      throw new CommandFailure(
+      throw new CommandException(
           root.home().directory()
               + " holds a cluster of "
-              + Words.count(brokers, "broker")
+              + Formats.count(brokers, "broker")
               + "; a failover needs "
               + REPLICAS);
     }
@@ -161,10 +161,10 @@ public final class FailoverCommand implements Callable<Integer> {
 
   private void requireSense() {
     if (runs < 1) {
-      throw new UsageFailure("--runs " + runs + " is below 1; give at least one");
+      throw new UsageException("--runs " + runs + " is below 1; give at least one");
     }
     if (!(rate > 0)) {
-      throw new UsageFailure("--rate " + rate + " is not above 0");
+      throw new UsageException("--rate " + rate + " is not above 0");
     }
     Quantities.requireAtLeast("--steady", steady, SHORTEST);
     Quantities.requireAtLeast("--after", after, SHORTEST);
@@ -187,8 +187,8 @@ public final class FailoverCommand implements Callable<Integer> {
       }
     } finally {
       // A run that can not be finished does not take the earlier ones with it.
-      boolean forPeople = root.output().form() == Output.Form.table;
-      root.output().fields(FailoverReport.fields(plan, Words.of(topic.fsync()), done, forPeople));
+      boolean forPeople = root.output().format() == Output.Format.table;
+      root.output().fields(FailoverReport.fields(plan, Formats.of(topic.fsync()), done, forPeople));
     }
     return verdict(done, control, topic);
   }
@@ -202,14 +202,14 @@ public final class FailoverCommand implements Callable<Integer> {
         Calls.await(control.admin().deleteTopic(topic.name()), REQUEST_TIMEOUT);
       }
       if (done.size() < runs) {
-        throw new SignalFailure("after " + done.size() + " of " + runs + " runs");
+        throw new SignalException("after " + done.size() + " of " + runs + " runs");
       }
       return ExitCodes.OK;
     }
-    throw new CommandFailure(
+    throw new CommandException(
         (wrong > 0
-                ? Words.count(wrong, "run") + " broke a promise"
-                : Words.count(doubtful, "run") + " could not be judged")
+                ? Formats.count(wrong, "run") + " broke a promise"
+                : Formats.count(doubtful, "run") + " could not be judged")
             + ", see the column of violations; the topic is kept: "
             + topic.name());
   }

@@ -1,8 +1,8 @@
 package io.millrace.tools.bench.failover;
 
-import io.millrace.tools.Output.Rows;
-import io.millrace.tools.Words;
 import io.millrace.tools.bench.Distribution;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -85,9 +85,9 @@ final class FailoverReport {
     if (run.stale() != null) {
       values.put("probes", run.stale().probes());
       values.put("probesAckedInNewTerm", run.stale().probesAcked());
-      values.put("probesRefused", run.stale().probesRefused());
+      values.put("probesRefused", run.stale().probesRejected());
       values.put("probesUnknown", run.stale().probesUnknown());
-      values.put("lateReceipts", run.stale().lateReceipts());
+      values.put("lateReceipts", run.stale().lateAcks());
       values.put("staleAcks", run.stale().violations());
     }
     values.put("errors", run.errorTexts());
@@ -136,10 +136,10 @@ final class FailoverReport {
         run.metadataLeader() ? " (led the metadata too)" : "",
         run.gaps().longestNanos() / NANOS_PER_MILLI,
         run.gaps().longestBeforeNanos() / NANOS_PER_MILLI,
-        Words.count(run.traffic().acked()),
-        Words.count(run.traffic().notDone()),
-        Words.count(run.traffic().unknown()),
-        Words.millis(run.syncNanos() / 1_000_000),
+        Formats.count(run.traffic().acked()),
+        Formats.count(run.traffic().notDone()),
+        Formats.count(run.traffic().unknown()),
+        Formats.millis(run.syncNanos() / 1_000_000),
         run.good() ? "" : "; WRONG: " + String.join("; ", concerns(run)));
   }
 }

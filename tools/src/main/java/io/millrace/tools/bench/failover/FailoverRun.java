@@ -1,7 +1,7 @@
 package io.millrace.tools.bench.failover;
 
-import io.millrace.tools.load.LoadVerifier;
-import io.millrace.tools.load.Violation;
+import io.millrace.tools.fault.LoadVerifier;
+import io.millrace.tools.fault.Violation;
 import io.millrace.tools.records.Outcomes;
 import java.util.ArrayList;
 import java.util.List;
@@ -85,8 +85,8 @@ record FailoverRun(
     if (counts.acked() == 0) {
       doubts.add("no record was acknowledged");
     }
-    if (counts.undecided() > 0) {
-      doubts.add(counts.undecided() + " records got no answer");
+    if (counts.inFlight() > 0) {
+      doubts.add(counts.inFlight() + " records got no answer");
     }
     if (counts.unread() > 0 || !counts.readToEnd()) {
       doubts.add(counts.unread() + " acknowledged records were not read back");

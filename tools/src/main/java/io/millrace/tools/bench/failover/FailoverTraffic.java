@@ -3,10 +3,10 @@ package io.millrace.tools.bench.failover;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Outcome;
-import io.millrace.tools.load.LoadRecords;
-import io.millrace.tools.load.LoadVerifier;
+import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.fault.LoadRecords;
+import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.records.Outcomes;
-import io.millrace.tools.records.Pacer;
 import java.time.Duration;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
@@ -84,7 +84,7 @@ public final class FailoverTraffic implements AutoCloseable {
   }
 
   private void send() throws InterruptedException {
-    var pacer = new Pacer(rate);
+    var pacer = new Throttler(rate);
     while (!stop) {
       pacer.awaitOpenLoop();
       long number = verifier.send(key);
@@ -104,7 +104,7 @@ public final class FailoverTraffic implements AutoCloseable {
             return;
           }
           if (Outcomes.outcomeOf(failure) == Outcome.NOT_DONE) {
-            verifier.refused(key, number);
+            verifier.rejected(key, number);
           } else {
             verifier.unknown(key, number);
           }

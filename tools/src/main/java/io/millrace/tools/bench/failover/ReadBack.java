@@ -7,11 +7,11 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.Words;
-import io.millrace.tools.load.LoadRecords;
-import io.millrace.tools.load.LoadVerifier;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.fault.LoadRecords;
+import io.millrace.tools.fault.LoadVerifier;
 import java.time.Duration;
 import java.util.List;
 
@@ -44,7 +44,7 @@ final class ReadBack {
    * Reads from an offset up to the committed end, which is asked for first.
    *
    * @return how many records
-   * @throws CommandFailure when the end is not reached in time
+   * @throws CommandException when the end is not reached in time
    */
   long judge(long from, LoadRecords records, LoadVerifier verifier) throws InterruptedException {
     long end = end();
@@ -55,13 +55,13 @@ final class ReadBack {
       reader.seek(partition, from);
       while (next < end) {
         if (System.nanoTime() - deadlineNanos >= 0) {
-          throw new CommandFailure(
+          throw new CommandException(
               "only the records up to offset "
                   + next
                   + " of "
                   + end
                   + " could be read back in "
-                  + Words.millis(limit.toMillis())
+                  + Formats.millis(limit.toMillis())
                   + "; "
                   + reader.health().lines().findFirst().orElse("no further facts"));
         }
@@ -76,7 +76,7 @@ final class ReadBack {
           }
         }
         for (ConsumerRecord<byte[], byte[]> record : polled) {
-          records.judge(record, verifier);
+          records.verify(record, verifier);
           next = Math.max(next, record.offset() + 1);
         }
       }

@@ -20,18 +20,18 @@ final class StaleCheck {
    * @param probes records that were sent to the old leader alone, after the new leader's first
    *     acknowledgement
    * @param probesAcked of these, acknowledged in a newer term: it leads again
-   * @param probesRefused of these, certainly not stored
+   * @param probesRejected of these, certainly not stored
    * @param probesUnknown of these, neither
-   * @param lateReceipts receipts of the old term after the new leader's first, of records that were
+   * @param lateAcks receipts of the old term after the new leader's first, of records that were
    *     stored before
    * @param violations see above
    */
   record Result(
       int probes,
       int probesAcked,
-      int probesRefused,
+      int probesRejected,
       int probesUnknown,
-      long lateReceipts,
+      long lateAcks,
       long violations) {}
 
   private StaleCheck() {}
@@ -47,10 +47,10 @@ final class StaleCheck {
    * @param acks of the ordinary traffic
    * @param oldTerm the frozen leader's
    * @param probes what was sent to the old leader alone
-   * @param answers its answers; fewer than probes when some have none
+   * @param responses its answers; fewer than probes when some have none
    */
-  static Result judge(
-      List<Ack> acks, long oldTerm, int probes, Collection<StaleLeaderProbe.Answer> answers) {
+  static Result check(
+      List<Ack> acks, long oldTerm, int probes, Collection<StaleLeaderProbe.Response> responses) {
     long late = 0;
     long violations = 0;
     Optional<Ack> first = firstOfNewLeader(acks, oldTerm);
@@ -69,22 +69,22 @@ final class StaleCheck {
       }
     }
     int acked = 0;
-    int refused = 0;
-    int unknown = probes - answers.size();
-    for (StaleLeaderProbe.Answer answer : answers) {
-      if (answer.acked()) {
-        if (answer.term() > oldTerm) {
+    int rejected = 0;
+    int unknown = probes - responses.size();
+    for (StaleLeaderProbe.Response response : responses) {
+      if (response.acked()) {
+        if (response.term() > oldTerm) {
           acked++;
         } else {
           violations++;
         }
       } else {
-        switch (answer.error().outcome()) {
-          case NOT_DONE -> refused++;
+        switch (response.error().outcome()) {
+          case NOT_DONE -> rejected++;
           default -> unknown++;
         }
       }
     }
-    return new Result(probes, acked, refused, unknown, late, violations);
+    return new Result(probes, acked, rejected, unknown, late, violations);
   }
 }

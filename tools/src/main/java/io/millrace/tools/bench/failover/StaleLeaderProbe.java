@@ -57,7 +57,7 @@ final class StaleLeaderProbe implements AutoCloseable {
    *
    * @param error NONE: it is acknowledged
    */
-  record Answer(ErrorCode error, long term, long offset) {
+  record Response(ErrorCode error, long term, long offset) {
     boolean acked() {
       return error == ErrorCode.NONE;
     }
@@ -70,7 +70,7 @@ final class StaleLeaderProbe implements AutoCloseable {
   private final Thread reader;
   private volatile String ended;
   private final Map<Integer, Long> numbers = new HashMap<>();
-  private final Map<Long, Answer> answers = new HashMap<>();
+  private final Map<Long, Response> responses = new HashMap<>();
   private int lastCorrelation = HELLO_CORRELATION;
 
   /** Connects and is greeted; partition 0 of the topic is meant by every record. */
@@ -106,7 +106,7 @@ final class StaleLeaderProbe implements AutoCloseable {
   }
 
   /**
-   * @param number names the record in {@link #answers}
+   * @param number names the record in {@link #responses}
    */
   void send(long number, ProducerRecord record) throws IOException {
     var writer = new BatchWriter(Compression.NONE, MAX_BATCH_BYTES);
@@ -181,20 +181,20 @@ final class StaleLeaderProbe implements AutoCloseable {
       if (number == null) {
         return;
       }
-      answers.put(number, answer(response));
+      responses.put(number, answer(response));
     }
   }
 
-  private static Answer answer(ProduceResponse response) {
+  private static Response answer(ProduceResponse response) {
     ErrorInfo whole = response.getContext().getError();
     if (whole.getCode() != 0) {
-      return new Answer(ErrorCode.of(whole.getCode()), 0, -1);
+      return new Response(ErrorCode.of(whole.getCode()), 0, -1);
     }
     if (response.getResultsCount() != 1) {
-      return new Answer(ErrorCode.SERVER_ERROR, 0, -1);
+      return new Response(ErrorCode.SERVER_ERROR, 0, -1);
     }
     ProduceResult result = response.getResults(0);
-    return new Answer(
+    return new Response(
         ErrorCode.of(result.getError().getCode()), result.getTerm(), result.getBaseOffset());
   }
 
@@ -204,9 +204,9 @@ final class StaleLeaderProbe implements AutoCloseable {
   }
 
   /** The answers so far, by the number of the record. */
-  Map<Long, Answer> answers() {
+  Map<Long, Response> responses() {
     synchronized (numbers) {
-      return Map.copyOf(answers);
+      return Map.copyOf(responses);
     }
   }
 

@@ -4,7 +4,7 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
-import io.millrace.tools.Waits;
+import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;
 import java.time.Duration;
 import java.util.List;

@@ -10,14 +10,14 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.tools.Calls;
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ConnectOptions;
-import io.millrace.tools.Progress;
-import io.millrace.tools.SignalFailure;
-import io.millrace.tools.Waits;
-import io.millrace.tools.Words;
-import io.millrace.tools.local.ClusterFile;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Waits;
 import io.millrace.tools.local.LocalCluster;
 import io.millrace.tools.local.ReplicaSync;
 import java.io.IOException;
@@ -89,16 +89,16 @@ final class PartitionsBench {
       List<TopicDescription> topics = awaitLeaders(control.admin(), startNanos);
       long allLed = System.nanoTime() - startNanos;
       progress.step(
-          Words.count(plan.partitions(), "partition")
+          Formats.count(plan.partitions(), "partition")
               + " created, all led after "
-              + Words.millis(allLed / 1_000_000));
+              + Formats.millis(allLed / 1_000_000));
       AckEach.Result acked;
       // It stays open: after the kill it is a client that knows the old leaders.
       try (Producer producer = client.producer(new ProducerConfig())) {
         acked = AckEach.send(producer, topics, plan.limit());
         long ackedAfter = allLed + acked.nanos();
         progress.step(
-            Words.count(acked.acked(), "record") + " acknowledged, one on each partition");
+            Formats.count(acked.acked(), "record") + " acknowledged, one on each partition");
         requireGoingOn();
         Map<Integer, BrokerSample.Usage> idle = idle(control.admin());
         PartitionsResult.Kill kill = plan.kill() ? kill(control, producer, topics) : null;
@@ -149,12 +149,12 @@ final class PartitionsBench {
     describe(admin, plan.limit()).forEach(watch::expect);
     watch(admin, watch, startNanos);
     if (!watch.allLed()) {
-      throw new CommandFailure(
+      throw new CommandException(
           watch.waiting()
               + " of "
-              + Words.count(plan.partitions(), "partition")
+              + Formats.count(plan.partitions(), "partition")
               + " have no leader after "
-              + Words.millis((System.nanoTime() - startNanos) / 1_000_000));
+              + Formats.millis((System.nanoTime() - startNanos) / 1_000_000));
     }
     return describe(admin, plan.limit());
   }
@@ -184,9 +184,9 @@ final class PartitionsBench {
       throws IOException, InterruptedException {
     progress.step(
         "quiet for "
-            + Words.millis(plan.settle().toMillis())
+            + Formats.millis(plan.settle().toMillis())
             + ", then measured for "
-            + Words.millis(plan.idle().toMillis()));
+            + Formats.millis(plan.idle().toMillis()));
     quiet(plan.settle());
     Map<Integer, BrokerSample> before = samples(admin);
     quiet(plan.idle());
@@ -203,7 +203,7 @@ final class PartitionsBench {
 
   private void requireGoingOn() {
     if (stopped) {
-      throw new SignalFailure("before the end; nothing is reported");
+      throw new SignalException("before the end; nothing is reported");
     }
   }
 
@@ -215,7 +215,7 @@ final class PartitionsBench {
           cluster
               .pid(member.id())
               .orElseThrow(
-                  () -> new CommandFailure("broker " + member.id() + " ended while it was idle"));
+                  () -> new CommandException("broker " + member.id() + " ended while it was idle"));
       processes.put(member.id(), ProcessSample.take(ProcessSample.PROC, pid));
     }
     var statuses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
@@ -259,7 +259,7 @@ final class PartitionsBench {
               + " killed; "
               + (affected - watch.waiting())
               + " of "
-              + Words.count(affected, "partition")
+              + Formats.count(affected, "partition")
               + " that it led have another leader");
       long sendNanos = System.nanoTime();
       acked = AckEach.send(producer, topics, plan.limit());
@@ -291,7 +291,7 @@ final class PartitionsBench {
     return led.entrySet().stream()
         .max(Map.Entry.comparingByValue())
         .map(Map.Entry::getKey)
-        .orElseThrow(() -> new CommandFailure("no partition has a leader"));
+        .orElseThrow(() -> new CommandException("no partition has a leader"));
   }
 
   /** Deletes what was made. */

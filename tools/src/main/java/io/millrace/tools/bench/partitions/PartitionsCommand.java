@@ -1,12 +1,12 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.tools.CommandFailure;
-import io.millrace.tools.ExitCodes;
 import io.millrace.tools.Interrupts;
 import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.Quantities;
-import io.millrace.tools.UsageFailure;
-import io.millrace.tools.Words;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.time.Duration;
@@ -87,7 +87,7 @@ public final class PartitionsCommand implements Callable<Integer> {
     requireSense();
     LocalCluster cluster = LocalCluster.open(root.home());
     if (!ProcessSample.isSupported()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "bench partitions works on Linux only: what a broker uses is read from "
               + ProcessSample.PROC
               + ", which this machine ("
@@ -96,10 +96,10 @@ public final class PartitionsCommand implements Callable<Integer> {
     }
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
-      throw new CommandFailure(
+      throw new CommandException(
           root.home().directory()
               + " holds a cluster of "
-              + Words.count(brokers, "broker")
+              + Formats.count(brokers, "broker")
               + "; partitions of "
               + REPLICAS
               + " replicas need as many");
@@ -117,7 +117,7 @@ public final class PartitionsCommand implements Callable<Integer> {
 
   private void requireSense() {
     if (partitions < 1 || partitions > MOST_PARTITIONS) {
-      throw new UsageFailure("--partitions " + partitions + " is not in 1 to " + MOST_PARTITIONS);
+      throw new UsageException("--partitions " + partitions + " is not in 1 to " + MOST_PARTITIONS);
     }
     Quantities.requireAtLeast("--idle", idle, SHORTEST);
     Quantities.requireAtLeast("--limit", limit, SHORTEST);
@@ -134,9 +134,9 @@ public final class PartitionsCommand implements Callable<Integer> {
     root.output().fields(PartitionsReport.fields(result));
     cleanUp(bench, null);
     if (!result.good()) {
-      throw new CommandFailure(
+      throw new CommandException(
           "not every partition got a leader and acknowledged a record in "
-              + Words.millis(limit.toMillis())
+              + Formats.millis(limit.toMillis())
               + "; see the errors above");
     }
     return ExitCodes.OK;

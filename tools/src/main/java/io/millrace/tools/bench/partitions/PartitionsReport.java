@@ -1,7 +1,7 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.tools.Output.Rows;
 import io.millrace.tools.bench.Distribution;
+import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.records.Outcomes;
 import java.util.LinkedHashMap;
 import java.util.List;

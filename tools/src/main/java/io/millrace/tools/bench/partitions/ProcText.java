@@ -1,6 +1,6 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 
 /** Reads numbers out of the texts under /proc/PID; see proc(5). Pure. */
 final class ProcText {
@@ -40,7 +40,7 @@ final class ProcText {
     }
   }
 
-  private static CommandFailure unreadable(String where, String why) {
-    return new CommandFailure(where + " of a broker under /proc can not be read: " + why);
+  private static CommandException unreadable(String where, String why) {
+    return new CommandException(where + " of a broker under /proc can not be read: " + why);
   }
 }

@@ -6,9 +6,9 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
-import io.millrace.tools.Output;
-import io.millrace.tools.load.LoadVerifier;
-import io.millrace.tools.load.Violation;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.fault.LoadVerifier;
+import io.millrace.tools.fault.Violation;
 import io.millrace.tools.records.Outcomes;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
@@ -55,7 +55,7 @@ class FailoverReportTest {
 
   private static JsonObject json(Fault fault, FailoverRun... runs) {
     var bytes = new ByteArrayOutputStream();
-    new Output(Output.Form.json, new PrintStream(bytes, true, StandardCharsets.UTF_8))
+    new Output(Output.Format.json, new PrintStream(bytes, true, StandardCharsets.UTF_8))
         .fields(FailoverReport.fields(plan(fault), "always", List.of(runs), false));
     return JsonParser.parseString(bytes.toString(StandardCharsets.UTF_8)).getAsJsonObject();
   }
@@ -155,7 +155,7 @@ class FailoverReportTest {
   @Test
   void whatIsWrongOrDoubtfulIsNotGood() {
     assertThat(run(1, 1, Map.of(), null).good()).isTrue();
-    assertThat(run(1, 1, Map.of(Violation.DOUBLED, 1L), null).good()).isFalse();
+    assertThat(run(1, 1, Map.of(Violation.DUPLICATED, 1L), null).good()).isFalse();
     assertThat(run(1, 1, Map.of(), new StaleCheck.Result(1, 0, 0, 0, 0, 1)).good()).isFalse();
     assertThat(run(1, 1, Map.of(), new StaleCheck.Result(1, 0, 1, 0, 5, 0)).good()).isTrue();
     assertThat(FailoverReport.line(run(3, 1_234, Map.of(), null), 20))

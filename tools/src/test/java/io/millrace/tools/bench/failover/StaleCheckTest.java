@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.common.ErrorCode;
 import io.millrace.tools.bench.failover.AckLog.Ack;
-import io.millrace.tools.bench.failover.StaleLeaderProbe.Answer;
+import io.millrace.tools.bench.failover.StaleLeaderProbe.Response;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -21,7 +21,7 @@ class StaleCheckTest {
   private static StaleCheck.Result judge(Ack... more) {
     var acks = new ArrayList<>(List.of(BEFORE, FIRST));
     acks.addAll(List.of(more));
-    return StaleCheck.judge(acks, OLD, 0, List.of());
+    return StaleCheck.check(acks, OLD, 0, List.of());
   }
 
   @Test
@@ -34,7 +34,7 @@ class StaleCheckTest {
   void aLateReceiptOfWhatWasStoredBeforeIsTrue() {
     StaleCheck.Result result = judge(new Ack(1_500, 505, 11, OLD, false));
 
-    assertThat(result.lateReceipts()).isEqualTo(1);
+    assertThat(result.lateAcks()).isEqualTo(1);
     assertThat(result.violations()).isZero();
   }
 
@@ -52,7 +52,7 @@ class StaleCheckTest {
   void aRepetitionCarriesTheTermOfItsFirstAttempt() {
     StaleCheck.Result result = judge(new Ack(1_001, 505, 11, OLD, true));
 
-    assertThat(result.lateReceipts()).isZero();
+    assertThat(result.lateAcks()).isZero();
     assertThat(result.violations()).isZero();
     assertThat(StaleCheck.firstOfNewLeader(List.of(new Ack(900, 1, 2, NEW, true), FIRST), OLD))
         .contains(FIRST);
@@ -61,25 +61,25 @@ class StaleCheckTest {
   @Test
   void withoutANewLeaderNothingIsStale() {
     var result =
-        StaleCheck.judge(List.of(BEFORE, new Ack(9_000, 400, 11, OLD, false)), OLD, 0, List.of());
+        StaleCheck.check(List.of(BEFORE, new Ack(9_000, 400, 11, OLD, false)), OLD, 0, List.of());
 
-    assertThat(result.lateReceipts()).isZero();
+    assertThat(result.lateAcks()).isZero();
     assertThat(result.violations()).isZero();
   }
 
   @Test
   void theOldLeadersAnswersAreCountedByOutcome() {
     var result =
-        StaleCheck.judge(
+        StaleCheck.check(
             List.of(BEFORE, FIRST),
             OLD,
             6,
             List.of(
-                new Answer(ErrorCode.NOT_LEADER, 0, -1),
-                new Answer(ErrorCode.NOT_LEADER, 0, -1),
-                new Answer(ErrorCode.OUTCOME_UNKNOWN, 0, -1),
-                new Answer(ErrorCode.NONE, OLD, 12),
-                new Answer(ErrorCode.NONE, NEW + 1, 90)));
+                new Response(ErrorCode.NOT_LEADER, 0, -1),
+                new Response(ErrorCode.NOT_LEADER, 0, -1),
+                new Response(ErrorCode.OUTCOME_UNKNOWN, 0, -1),
+                new Response(ErrorCode.NONE, OLD, 12),
+                new Response(ErrorCode.NONE, NEW + 1, 90)));
 
     assertThat(result).isEqualTo(new StaleCheck.Result(6, 1, 2, 2, 0, 1));
   }

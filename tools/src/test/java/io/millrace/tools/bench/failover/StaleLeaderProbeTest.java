@@ -18,7 +18,7 @@ import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.ResponseContext;
-import io.millrace.tools.bench.failover.StaleLeaderProbe.Answer;
+import io.millrace.tools.bench.failover.StaleLeaderProbe.Response;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.UnpooledByteBufAllocator;
@@ -135,16 +135,16 @@ class StaleLeaderProbeTest {
                 ResponseContext.newBuilder().setError(ErrorCode.REQUEST_TIMEOUT.toInfo("late")))
             .build());
 
-    await().until(() -> probe.answers().size() == 3);
+    await().until(() -> probe.responses().size() == 3);
 
-    assertThat(probe.answers())
+    assertThat(probe.responses())
         .isEqualTo(
             Map.of(
-                0L, new Answer(ErrorCode.NOT_LEADER, 0, 0),
-                1L, new Answer(ErrorCode.REQUEST_TIMEOUT, 0, -1),
-                2L, new Answer(ErrorCode.NONE, 4, 17)));
-    assertThat(probe.answers().get(2L).acked()).isTrue();
-    assertThat(probe.answers().get(0L).acked()).isFalse();
+                0L, new Response(ErrorCode.NOT_LEADER, 0, 0),
+                1L, new Response(ErrorCode.REQUEST_TIMEOUT, 0, -1),
+                2L, new Response(ErrorCode.NONE, 4, 17)));
+    assertThat(probe.responses().get(2L).acked()).isTrue();
+    assertThat(probe.responses().get(0L).acked()).isFalse();
   }
 
   @Test
@@ -171,6 +171,6 @@ class StaleLeaderProbeTest {
     broker.close();
 
     await().until(() -> probe.ended() != null);
-    assertThat(probe.answers()).isEmpty();
+    assertThat(probe.responses()).isEmpty();
   }
 }

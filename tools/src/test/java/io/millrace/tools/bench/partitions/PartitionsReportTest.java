@@ -6,7 +6,7 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
-import io.millrace.tools.Output;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.records.Outcomes;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
@@ -47,7 +47,7 @@ class PartitionsReportTest {
 
   private static JsonObject json(PartitionsResult result) {
     var bytes = new ByteArrayOutputStream();
-    new Output(Output.Form.json, new PrintStream(bytes, true, StandardCharsets.UTF_8))
+    new Output(Output.Format.json, new PrintStream(bytes, true, StandardCharsets.UTF_8))
         .fields(PartitionsReport.fields(result));
     return JsonParser.parseString(bytes.toString(StandardCharsets.UTF_8)).getAsJsonObject();
   }

@@ -3,7 +3,7 @@ package io.millrace.tools.bench.partitions;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.CommandFailure;
+import io.millrace.tools.cli.CommandException;
 import org.junit.jupiter.api.Test;
 
 class ProcTextTest {
@@ -39,14 +39,14 @@ class ProcTextTest {
   @Test
   void whatIsNotThereIsNamed() {
     assertThatThrownBy(() -> ProcText.field(STATUS, "write_bytes"))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("write_bytes")
         .hasMessageContaining("there is no such line");
     assertThatThrownBy(() -> ProcText.field("VmRSS:\tmuch kB\n", "VmRSS"))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("'much' is no number");
     assertThatThrownBy(() -> ProcText.cpuTicks("1 (a) S 1 2"))
-        .isInstanceOf(CommandFailure.class)
+        .isInstanceOf(CommandException.class)
         .hasMessageContaining("only 3 fields");
   }
 }

@@ -1,0 +1,30 @@
+package io.millrace.tools.cli;
+
+import io.millrace.client.TopicPartition;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** A partition as people write it: {@code orders/0}. */
+public final class PartitionName {
+  private static final Pattern PATTERN = Pattern.compile("([A-Za-z0-9._-]{1,249})/(\\d{1,9})");
+
+  private PartitionName() {}
+
+  /**
+   * @throws UsageException if the text is not of this form
+   */
+  public static TopicPartition parse(String text) {
+    return find(text)
+        .orElseThrow(
+            () -> new UsageException("'" + text + "' is not TOPIC/PARTITION, as orders/0"));
+  }
+
+  /** Empty if the text is not of this form. */
+  public static Optional<TopicPartition> find(String text) {
+    Matcher matcher = PATTERN.matcher(text);
+    return matcher.matches()
+        ? Optional.of(new TopicPartition(matcher.group(1), Integer.parseInt(matcher.group(2))))
+        : Optional.empty();
+  }
+}

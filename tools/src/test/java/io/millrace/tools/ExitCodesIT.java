@@ -1,0 +1,105 @@
+package io.millrace.tools;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.tools.cli.ExitCodes;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+
+/** What a script sees of commands that could not end their work: processes of their own. */
+@Timeout(120)
+class ExitCodesIT {
+  @TempDir private static Path directory;
+  private static RunningCluster cluster;
+
+  @BeforeAll
+  static void up() throws IOException {
+    cluster = new RunningCluster(directory.resolve("home"));
+    cluster.up();
+  }
+
+  @AfterAll
+  static void down() {
+    cluster.close();
+  }
+
+  private static Process start(File out, File err, String... args) throws IOException {
+    var command =
+        new ArrayList<>(
+            List.of(
+                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                "-cp",
+                System.getProperty("java.class.path"),
+                MillraceCommand.class.getName()));
+    command.addAll(List.of(args));
+    var builder = new ProcessBuilder(command).redirectOutput(out).redirectError(err);
+    builder.environment().put("MILLRACE_HOME", cluster.home().toString());
+    return builder.start();
+  }
+
+  private static int code(Process process) throws InterruptedException {
+    assertThat(process.waitFor(30, TimeUnit.SECONDS)).as("it ends").isTrue();
+    return process.exitValue();
+  }
+
+  private static List<String> errors(Path err) throws IOException {
+    return Files.readAllLines(err).stream().filter(line -> line.startsWith("millrace: ")).toList();
+  }
+
+  @Test
+  void aSignalEndsAProduceThatWaitsForInput() throws Exception {
+    cluster.succeed("topic", "create", "waits", "--partitions", "1", "--replicas", "3");
+    Path err = directory.resolve("produce.err");
+    Process produce =
+        start(directory.resolve("produce.out").toFile(), err.toFile(), "produce", "waits");
+    try {
+      produce.getOutputStream().write("one\ntwo\nha".getBytes());
+      produce.getOutputStream().flush();
+      await()
+          .atMost(Duration.ofSeconds(30))
+          .until(() -> cluster.run("consume", "waits").out().equals("one\ntwo\n"));
+
+      // Not that of the process, which closes its input, too.
+      produce.toHandle().destroy();
+
+      assertThat(code(produce)).isEqualTo(ExitCodes.SIGNAL);
+    } finally {
+      produce.destroyForcibly();
+    }
+    assertThat(errors(err))
+        .containsExactly("millrace: stopped by a signal after line 2; later lines were not sent");
+    assertThat(cluster.succeed("consume", "waits").out()).isEqualTo("one\ntwo\n");
+  }
+
+  @Test
+  @EnabledOnOs(OS.LINUX)
+  void whatAFullDiskDidNotTakeIsNotCommitted() throws Exception {
+    cluster.succeed("topic", "create", "full", "--partitions", "1", "--replicas", "3");
+    cluster.succeedWith("one\ntwo\n", "produce", "full");
+    Path err = directory.resolve("consume.err");
+    File full = new File("/dev/full");
+
+    assertThat(code(start(full, err.toFile(), "consume", "full"))).isEqualTo(ExitCodes.FAILED);
+    assertThat(errors(err))
+        .containsExactly("millrace: standard output cannot be written: No space left on device");
+
+    String[] inGroup = {"consume", "full", "--group", "g", "--timeout", "3s"};
+    assertThat(code(start(full, err.toFile(), inGroup))).isEqualTo(ExitCodes.FAILED);
+    assertThat(errors(err)).hasSize(1);
+    assertThat(cluster.succeed(inGroup).out()).isEqualTo("one\ntwo\n");
+  }
+}
