@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * and goes on.
  *
  * <p>Before the first step in a term it commits a claim and waits until the local metadata shows
- * it: from then on no report of an older leader can remove what this one adds (see {@link
+ * it: from then on no report of an older leader can remove what this one adds (see {@code
  * TargetTransitions}), and what the local metadata says is at least as new as the claim.
  *
  * <p>Threads: {@link #pass} on one thread, which waits for answers of other brokers for a bounded
