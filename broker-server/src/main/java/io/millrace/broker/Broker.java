@@ -1,20 +1,21 @@
 package io.millrace.broker;
 
-import io.millrace.broker.cluster.Balancer;
-import io.millrace.broker.cluster.BrokerEntry;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.peer.FailureDetector;
+import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
-import io.millrace.broker.raft.transport.FailureDetector;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerCredentials;
+import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.PeerSecurity;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -105,7 +106,7 @@ public final class Broker implements AutoCloseable {
       parts.advertised =
           InetSocketAddress.createUnresolved(config.advertised().host(), bound.getPort());
     }
-    parts.metadataGroup.addListener(parts.others::learn);
+    parts.metadataGroup.addListener(parts.others::metadataChanged);
     parts.network.addConnectListener(parts.announcer::peerConnected);
     parts.others.watch(
         new FailureDetector.Listener() {
@@ -162,7 +163,7 @@ public final class Broker implements AutoCloseable {
       return;
     }
     // Before the rest: what no pass has come to yet has no state that could be settled.
-    if (parts.registrar.isCaughtUp(parts.reconciler.lastPassed())
+    if (parts.registrar.isCaughtUp(parts.reconciler.lastReconciled())
         && parts.replicas.allSettled()
         && parts.reconciler.problems().isEmpty()) {
       try {
@@ -177,7 +178,7 @@ public final class Broker implements AutoCloseable {
 
   /** A broker listens at this address now: it said so itself, or whoever started it says so. */
   public void updatePeerAddress(int brokerId, String host, int port) {
-    parts.others.said(brokerId, host, port);
+    parts.others.updateAddress(brokerId, host, port);
   }
 
   // -------------------------------------------------------------------------------- its parts
@@ -229,9 +230,10 @@ public final class Broker implements AutoCloseable {
   }
 
   /** Hands a partition that this broker leads to another one; completed when that has begun. */
-  public CompletableFuture<LeaderMover.Answer> moveLeader(UUID topicId, int partition, int to) {
+  public CompletableFuture<LeaderMover.Result> moveLeader(UUID topicId, int partition, int to) {
     return parts.transfers.move(
-        new Balancer.Move(new LeaderDirectory.Key(topicId, partition), parts.identity.id(), to));
+        new LeaderBalancePlanner.Move(
+            new LeaderDirectory.Key(topicId, partition), parts.identity.id(), to));
   }
 
   /** Hands the leadership of the metadata group, and so the coordination of groups, to another. */

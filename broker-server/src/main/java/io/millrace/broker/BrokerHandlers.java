@@ -43,19 +43,20 @@ import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TransferLeaderHandler;
-import io.millrace.broker.cluster.GroupRuntime;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.peer.KnownPeers;
+import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.repair.Refills;
 import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.broker.security.PeerCredentials;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.util.Timer;
@@ -84,7 +85,7 @@ record BrokerHandlers(
     PartitionLookup partitions,
     FetchCoordinator fetches,
     GroupRuntime groups,
-    PeerRequests peerRequests,
+    RaftTransport peerRequests,
     PeerPingHandler.Listener pings,
     LeaderMover mover,
     PeerCredentials credentials,

@@ -5,21 +5,24 @@ import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.NetworkFaultsHandler;
-import io.millrace.broker.cluster.BalancerDriver;
 import io.millrace.broker.cluster.BrokerRegistrar;
 import io.millrace.broker.cluster.ClusterMetadata;
-import io.millrace.broker.cluster.FeatureLevels;
-import io.millrace.broker.cluster.GroupRuntime;
+import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.LeaderAnnouncer;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.broker.cluster.MetadataCommands;
-import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.ReconcilerThread;
-import io.millrace.broker.cluster.ThreadScheduler;
+import io.millrace.broker.cluster.controller.ClusterController;
+import io.millrace.broker.cluster.controller.ClusterRpc;
+import io.millrace.broker.cluster.controller.FeatureLevelUpgrader;
+import io.millrace.broker.cluster.controller.LeaderBalancer;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.net.NettyServer;
@@ -32,13 +35,14 @@ import io.millrace.broker.partition.GroupBudget;
 import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.SliceInspector;
+import io.millrace.broker.peer.BrokerAddresses;
+import io.millrace.broker.peer.KnownPeers;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.broker.raft.transport.PeerNetwork;
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.LocalRaftGroups;
@@ -46,6 +50,7 @@ import io.millrace.broker.replica.MetadataMembership;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.broker.security.PeerCredentials;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
@@ -101,26 +106,26 @@ final class BrokerParts {
   final ThreadPoolExecutor operators;
 
   final PeerNetwork network;
-  final PeerRequests peerRequests;
+  final RaftTransport peerRequests;
   final ReplicaManager replicas;
   final MetadataGroup metadataGroup = new MetadataGroup();
-  final OtherBrokers others;
+  final ClusterPeers others;
   final ClusterMetadata metadata;
   final LeaderAnnouncer announcer;
   final BrokerRegistrar registrar;
   final LocalPartitions partitions;
   final GroupRuntime groups;
-  final FeatureLevels featureLevels;
+  final FeatureLevelUpgrader featureLevels;
   final LeaderTransfers transfers;
   final Reconciler reconciler;
   final ReconcilerThread reconcilerThread;
-  final BalancerDriver balancer;
+  final LeaderBalancer balancer;
   final FetchCoordinator fetches;
   final DiskSpace diskSpace;
   final StatusReport status;
   final RetentionManager retention;
   final MetadataMembership metadataMembership;
-  final BrokerMembership membership;
+  final ClusterController membership;
 
   /** Where others reach this broker; null until it listens. */
   volatile InetSocketAddress advertised;
@@ -177,7 +182,7 @@ final class BrokerParts {
             timer,
             faults,
             config.network().maxFrameBytes());
-    peerRequests = new PeerRequests(id, network::heard, timer, network.lateAnswers());
+    peerRequests = new RaftTransport(id, network::heard, timer, network.lateAnswers());
     replicas =
         new ReplicaManager(
             new RaftContext(
@@ -191,7 +196,7 @@ final class BrokerParts {
                 directory.unsyncedBytesMayBeLost()));
 
     others =
-        new OtherBrokers(
+        new ClusterPeers(
             directory,
             config.clusterBrokers().keySet(),
             addresses,
@@ -199,7 +204,7 @@ final class BrokerParts {
             network,
             metadataGroup);
     LeaderDirectory leaders = new LeaderDirectory(id);
-    PeerLinks links = new PeerLinks(network, move -> transfers().move(move));
+    ClusterRpc links = new ClusterRpc(network, move -> transfers().move(move));
     metadata =
         new ClusterMetadata(
             identity,
@@ -209,8 +214,8 @@ final class BrokerParts {
             links,
             scheduler,
             UUID::randomUUID);
-    metadata.askWithoutLeader(others::any);
-    metadata.giveUpOn(others::seemsDown);
+    metadata.askWithoutLeader(others::nextConnected);
+    metadata.giveUpOn(others::isSuspected);
     replicas.setReplicaLocator(group -> others.holdersOf(group, partitions().idOf(group)));
     announcer =
         new LeaderAnnouncer(
@@ -253,12 +258,13 @@ final class BrokerParts {
             leaders,
             metadata);
     groups = new GroupRuntime(id, metadataGroup);
-    featureLevels = new FeatureLevels(metadataGroup, metadata, scheduler, Broker.FEATURE_LEVEL);
+    featureLevels =
+        new FeatureLevelUpgrader(metadataGroup, metadata, scheduler, Broker.FEATURE_LEVEL);
     transfers = new LeaderTransfers(id, partitions, replicas, others::canLead);
     LocalRaftGroups raftGroups =
         new LocalRaftGroups(id, replicas, partitions, links, transfers::move, others::canLead);
     membership =
-        new BrokerMembership(
+        new ClusterController(
             id,
             metadataGroup,
             leaders,
@@ -274,8 +280,8 @@ final class BrokerParts {
         new Reconciler(identity, metadata, registrar::isCaughtUp, partitions, scheduler::nowMillis);
     reconcilerThread = new ReconcilerThread(reconciler, metadataGroup, "reconciler-" + id);
     balancer =
-        new BalancerDriver(
-            metadataGroup, leaders, others::hasSettled, metadataGroup::isFresh, links, scheduler);
+        new LeaderBalancer(
+            metadataGroup, leaders, others::isStable, metadataGroup::isFresh, links, scheduler);
     readers =
         Executors.newFixedThreadPool(
             READER_THREADS, new DefaultThreadFactory("readers-" + id, true));
@@ -341,7 +347,7 @@ final class BrokerParts {
             transfers::move,
             credentials,
             knownPeers,
-            others::said,
+            others::updateAddress,
             status,
             new NetworkFaultsHandler(id, config.faultsAllowed(), faults, network::hasPeer),
             timer,

@@ -1,7 +1,7 @@
 package io.millrace.broker;
 
-import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
 import java.io.IOException;

@@ -3,6 +3,7 @@ package io.millrace.broker;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.LogFormatException;
 import io.millrace.broker.log.SegmentFormat;
+import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;

@@ -1,7 +1,7 @@
 package io.millrace.broker;
 
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.log.Disk;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,11 +1,12 @@
 package io.millrace.broker;
 
-import io.millrace.broker.cluster.MetadataGroup;
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.LogProblem;
 import io.millrace.broker.log.LogProblem.Severity;
 import io.millrace.broker.log.SegmentName;
+import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.broker.replica.MetadataMembership;
 import java.io.IOException;

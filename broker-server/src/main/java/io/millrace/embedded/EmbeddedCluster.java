@@ -1,18 +1,18 @@
 package io.millrace.embedded;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.DataDirectory;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.HostPort;
+import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.net.NetworkConfig;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.NetworkFaults.Flow;
-import io.millrace.broker.raft.transport.PeerTlsFiles;
+import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;
@@ -198,7 +198,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private void format() throws IOException {
     Files.createDirectories(directory);
-    ClusterSecretFile.makeIfMissing(secretFile());
+    ClusterSecretFile.createIfMissing(secretFile());
     members.addAll(ids());
     findEarlierBrokers();
     for (int id : ids()) {
@@ -395,7 +395,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   /** Swallows what one broker sends to the other; what comes back is heard. */
   public void cutOneWay(int from, int to) {
-    broker(from).faults().set(to, new NetworkFaults.Link(Flow.CUT, Flow.SOUND));
+    broker(from).faults().set(to, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
   }
 
   /** Makes messages between one broker and all others late or lost, in both directions. */

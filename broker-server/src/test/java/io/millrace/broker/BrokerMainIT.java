@@ -3,6 +3,7 @@ package io.millrace.broker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.security.ClusterSecretFile;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -34,7 +35,7 @@ class BrokerMainIT {
     data = dir.resolve("data");
     errors = dir.resolve("stderr");
     DataDirectory.format(new DirectDisk(), data, "shop", 1, List.of(1));
-    ClusterSecretFile.makeIfMissing(dir.resolve("secret"));
+    ClusterSecretFile.createIfMissing(dir.resolve("secret"));
   }
 
   @AfterEach

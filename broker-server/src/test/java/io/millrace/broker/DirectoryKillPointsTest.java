@@ -2,9 +2,9 @@ package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.DiskFile;
 import io.millrace.broker.log.KillPoints;
 import io.millrace.broker.log.SimulatedDisk;

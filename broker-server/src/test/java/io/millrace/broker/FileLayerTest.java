@@ -26,9 +26,10 @@ class FileLayerTest {
           "io.millrace.broker.log.ReadOnlyDisk", "the real disk for tools that change nothing",
           "io.millrace.broker.DirectoryLock", "the operating system's lock; holds no data",
           "io.millrace.broker.DataDirectory", "makes the directory for that lock",
-          "io.millrace.broker.ClusterSecretFile", "configuration, made before a broker exists",
+          "io.millrace.broker.security.ClusterSecretFile",
+              "configuration, made before a broker exists",
           "io.millrace.broker.config.BrokerConfig", "reads the configuration",
-          "io.millrace.broker.raft.transport.PeerTls", "reads certificates",
+          "io.millrace.broker.security.PeerTls", "reads certificates",
           "io.millrace.embedded.EmbeddedCluster", "makes and removes the directory of a test");
 
   @Test

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.log.SimulatedDisk;
 import java.io.IOException;
 import java.nio.file.Path;

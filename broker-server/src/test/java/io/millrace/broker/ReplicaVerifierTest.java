@@ -2,7 +2,7 @@ package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.FsyncPolicy;

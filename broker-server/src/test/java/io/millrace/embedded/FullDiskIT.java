@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.cluster.LeaderMover;
+import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.client.ClientConfig;
@@ -179,10 +179,10 @@ class FullDiskIT {
         "catching up",
         WAIT_MILLIS,
         () -> replicas(follower).stream().anyMatch(r -> r.getLogEnd() == 1020));
-    cluster.await("a leader that is not behind", WAIT_MILLIS, () -> moveLeader(follower).begun());
+    cluster.await("a leader that is not behind", WAIT_MILLIS, () -> moveLeader(follower).started());
   }
 
-  private LeaderMover.Answer moveLeader(int to) {
+  private LeaderMover.Result moveLeader(int to) {
     Broker leader = cluster.broker(cluster.leaderOf(TOPIC, 0));
     return leader.moveLeader(leader.metadata().state().topic(TOPIC).id(), 0, to).join();
   }

@@ -3,7 +3,7 @@ package io.millrace.embedded;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.net.RawClient;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.common.ErrorCode;

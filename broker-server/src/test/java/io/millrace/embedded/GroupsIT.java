@@ -215,7 +215,11 @@ class GroupsIT {
       return false;
     }
     UUID topic = cluster.broker(from).metadata().state().topic(TOPIC).id();
-    if (!cluster.broker(from).moveLeader(topic, partition, to).get(10, TimeUnit.SECONDS).begun()) {
+    if (!cluster
+        .broker(from)
+        .moveLeader(topic, partition, to)
+        .get(10, TimeUnit.SECONDS)
+        .started()) {
       return false;
     }
     try {

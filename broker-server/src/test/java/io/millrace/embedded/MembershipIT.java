@@ -2,16 +2,16 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.GroupKey;
-import io.millrace.broker.cluster.MemberName;
-import io.millrace.broker.cluster.MetadataCommands;
-import io.millrace.broker.cluster.MetadataResults;
-import io.millrace.broker.cluster.MetadataState;
-import io.millrace.broker.cluster.PartitionEntry;
-import io.millrace.broker.cluster.ReplicaEntry;
-import io.millrace.broker.cluster.TopicEntry;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -77,7 +77,7 @@ class MembershipIT {
     submit(
         cluster,
         MetadataCommands.setTargets(
-            state(cluster), Map.of(new GroupKey(entry.id(), p), List.of(brokers))));
+            state(cluster), Map.of(new RaftGroupId(entry.id(), p), List.of(brokers))));
   }
 
   /** Settled at these brokers: members as wanted, all in sync, nothing left over. */
@@ -87,13 +87,13 @@ class MembershipIT {
         .untilAsserted(
             () -> {
               PartitionEntry entry = partition(cluster, topic, p);
-              assertThat(entry.wanted().stream().map(ReplicaEntry::broker))
+              assertThat(entry.voters().stream().map(ReplicaEntry::broker))
                   .containsExactlyInAnyOrder(at);
               assertThat(entry.isChanging()).as(entry.toString()).isFalse();
               assertThat(entry.removed()).isEmpty();
-              String group = new GroupKey(state(cluster).topic(topic).id(), p).groupName();
+              String group = new RaftGroupId(state(cluster).topic(topic).id(), p).groupName();
               TreeSet<String> names = new TreeSet<>();
-              entry.wanted().forEach(r -> names.add(MemberName.of(r).toString()));
+              entry.voters().forEach(r -> names.add(RaftMember.of(r).toString()));
               for (int broker : at) {
                 ReplicaStatus status = status(cluster, broker, group);
                 assertThat(status).as("broker " + broker).isNotNull();
@@ -125,7 +125,7 @@ class MembershipIT {
       create(cluster, "orders", 1, 3);
       PartitionEntry before = partition(cluster, "orders", 0);
       TreeSet<Integer> old = new TreeSet<>();
-      before.wanted().forEach(r -> old.add(r.broker()));
+      before.voters().forEach(r -> old.add(r.broker()));
       TreeSet<Integer> others = new TreeSet<>(cluster.ids());
       others.removeAll(old);
       Integer[] to = {others.first(), others.last(), old.last()};
@@ -155,7 +155,7 @@ class MembershipIT {
           SteadyLoad load = new SteadyLoad(client, "orders")) {
         cluster.await("records", 30_000, () -> load.acked() > 100);
         TreeSet<Integer> at = new TreeSet<>();
-        partition(cluster, "orders", 0).wanted().forEach(r -> at.add(r.broker()));
+        partition(cluster, "orders", 0).voters().forEach(r -> at.add(r.broker()));
         for (int victim : cluster.ids()) {
           TreeSet<Integer> to = new TreeSet<>(cluster.ids());
           int stays = at.contains(victim) ? victim : at.first();
@@ -182,7 +182,7 @@ class MembershipIT {
     try (EmbeddedCluster cluster = start(5)) {
       create(cluster, "orders", 1, 3);
       List<Integer> at =
-          partition(cluster, "orders", 0).wanted().stream().map(ReplicaEntry::broker).toList();
+          partition(cluster, "orders", 0).voters().stream().map(ReplicaEntry::broker).toList();
       TreeSet<Integer> to = new TreeSet<>(cluster.ids());
       to.removeAll(at);
       to.add(at.get(0));
@@ -192,7 +192,7 @@ class MembershipIT {
       cluster.await(
           "the target at all brokers",
           10_000,
-          () -> partition(cluster, "orders", 0).before().equals(at));
+          () -> partition(cluster, "orders", 0).previousBrokers().equals(at));
       submit(cluster, MetadataCommands.cancelTargets(List.of()));
       cluster.start(away);
       awaitSettled(cluster, "orders", 0, at.toArray(Integer[]::new));
@@ -203,7 +203,7 @@ class MembershipIT {
   void theOnlyReplicaMovesToo() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
-      int at = partition(cluster, "single", 0).wanted().get(0).broker();
+      int at = partition(cluster, "single", 0).voters().get(0).broker();
       int to = at % 3 + 1;
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "single")) {
@@ -225,7 +225,7 @@ class MembershipIT {
   void aReplicaThatWasMovedAwayComesBackAsAnother() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
-      int at = partition(cluster, "single", 0).wanted().get(0).broker();
+      int at = partition(cluster, "single", 0).voters().get(0).broker();
       retarget(cluster, "single", 0, at % 3 + 1);
       awaitSettled(cluster, "single", 0, at % 3 + 1);
       retarget(cluster, "single", 0, at);
@@ -245,28 +245,28 @@ class MembershipIT {
               for (int broker : voters) {
                 ReplicaStatus status = status(cluster, broker, "meta");
                 assertThat(status.getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
-                assertThat(names(group, ReplicaEntry.Place.VOTER))
+                assertThat(names(group, ReplicaEntry.Role.VOTER))
                     .isEqualTo(new TreeSet<>(status.getMembersList()));
-                assertThat(names(group, ReplicaEntry.Place.LEARNER))
+                assertThat(names(group, ReplicaEntry.Role.LEARNER))
                     .isEqualTo(new TreeSet<>(status.getLearnersList()));
               }
-              assertThat(brokers(group, ReplicaEntry.Place.VOTER)).isEqualTo(new TreeSet<>(voters));
-              assertThat(brokers(group, ReplicaEntry.Place.LEARNER))
+              assertThat(brokers(group, ReplicaEntry.Role.VOTER)).isEqualTo(new TreeSet<>(voters));
+              assertThat(brokers(group, ReplicaEntry.Role.LEARNER))
                   .isEqualTo(new TreeSet<>(learners));
             });
   }
 
-  private static TreeSet<String> names(PartitionEntry group, ReplicaEntry.Place place) {
+  private static TreeSet<String> names(PartitionEntry group, ReplicaEntry.Role place) {
     TreeSet<String> names = new TreeSet<>();
     group.replicas().stream()
-        .filter(r -> r.place() == place)
-        .forEach(r -> names.add(MemberName.of(r).toString()));
+        .filter(r -> r.role() == place)
+        .forEach(r -> names.add(RaftMember.of(r).toString()));
     return names;
   }
 
-  private static TreeSet<Integer> brokers(PartitionEntry group, ReplicaEntry.Place place) {
+  private static TreeSet<Integer> brokers(PartitionEntry group, ReplicaEntry.Role place) {
     TreeSet<Integer> brokers = new TreeSet<>();
-    group.replicas().stream().filter(r -> r.place() == place).forEach(r -> brokers.add(r.broker()));
+    group.replicas().stream().filter(r -> r.role() == place).forEach(r -> brokers.add(r.broker()));
     return brokers;
   }
 
@@ -364,8 +364,8 @@ class MembershipIT {
   void aGroupIsNotCalledDeletedWhileAPartitionHasNoLeader() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
-      int at = partition(cluster, "single", 0).wanted().get(0).broker();
-      String group = new GroupKey(state(cluster).topic("single").id(), 0).groupName();
+      int at = partition(cluster, "single", 0).voters().get(0).broker();
+      String group = new RaftGroupId(state(cluster).topic("single").id(), 0).groupName();
       cluster.kill(at);
       cluster.wipe(at);
       cluster.start(at);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.raft.transport.NetworkFaults.Flow;
+import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -174,7 +174,7 @@ class NetworkFaultsIT {
         .containsExactly(cut);
     assertThat(client.admin().setNetworkFaults(leader, List.of()).get(10, TimeUnit.SECONDS))
         .isEmpty();
-    assertThat(cluster.broker(leader).faults().inForce()).isEmpty();
+    assertThat(cluster.broker(leader).faults().active()).isEmpty();
   }
 
   // --------------------------------------------------------------------------------------- one way

@@ -94,7 +94,7 @@ class OldSurvivorIT {
               LIMIT.toMillis(),
               () -> cluster.broker(id).metadata().state().topic(TOPIC) != null);
         }
-        assertThat(cluster.broker(chosen).metadata().state().metadataGroup().wanted())
+        assertThat(cluster.broker(chosen).metadata().state().metadataGroup().voters())
             .as("as many votes as before")
             .hasSize(3);
       }

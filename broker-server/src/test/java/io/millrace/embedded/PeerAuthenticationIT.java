@@ -3,11 +3,11 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.TestCertificates;
+import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.raft.transport.ClusterSecret;
-import io.millrace.broker.raft.transport.PeerTlsFiles;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;

@@ -3,7 +3,7 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.cluster.PartitionEntry;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
@@ -112,7 +112,7 @@ class RecoveryIT {
         recoverPartition(cluster, admin);
       }
       assertThat(cluster.broker(1).metadata().state().losses()).hasSize(2);
-      assertThat(cluster.broker(1).metadata().state().metadataGroup().alone()).isNull();
+      assertThat(cluster.broker(1).metadata().state().metadataGroup().soleSurvivor()).isNull();
       assertThat(cluster.broker(1).metadata().state().nextProducerId())
           .as("above all that the lost brokers can have given")
           .isGreaterThan(1_000_000_000);
@@ -181,7 +181,9 @@ class RecoveryIT {
 
   private static void recoverPartition(EmbeddedCluster cluster, Admin admin) throws Exception {
     get(admin.recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
-    Awaitility.await().atMost(LIMIT).until(() -> partition(cluster, 1, "orders").alone() == null);
+    Awaitility.await()
+        .atMost(LIMIT)
+        .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
     assertThat(partition(cluster, 1, "orders").onBroker(2).idx()).isPositive();
   }
 
@@ -221,7 +223,7 @@ class RecoveryIT {
         get(admin.recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
         Awaitility.await()
             .atMost(LIMIT)
-            .until(() -> partition(cluster, 1, "orders").alone() == null);
+            .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
         assertThat(send(client, 1)).as("offset of the next record").isEqualTo(end);
         assertThat(filesAside(cluster, 1, "orders")).isPositive();
       }
@@ -305,7 +307,7 @@ class RecoveryIT {
               .state()
               .topic("single")
               .partition(0)
-              .wanted()
+              .voters()
               .get(0)
               .broker();
       if (only != 3) {

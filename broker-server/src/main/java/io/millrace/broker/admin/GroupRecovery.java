@@ -1,20 +1,20 @@
 package io.millrace.broker.admin;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.PeerLinks;
-import io.millrace.broker.cluster.GroupKey;
-import io.millrace.broker.cluster.MemberName;
-import io.millrace.broker.cluster.MetadataCommands;
-import io.millrace.broker.cluster.MetadataGroup;
-import io.millrace.broker.cluster.MetadataResults;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.PartitionEntry;
-import io.millrace.broker.cluster.ReplicaEntry;
+import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.raft.GroupMembers;
-import io.millrace.broker.raft.PeerIds;
 import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.LocalRaftGroups;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -55,7 +55,7 @@ public final class GroupRecovery {
   private final MetadataService metadata;
   private final ReplicaManager replicas;
   private final LocalRaftGroups groups;
-  private final PeerLinks links;
+  private final ClusterRpc links;
   private final ReplicaSource source;
 
   public GroupRecovery(
@@ -65,7 +65,7 @@ public final class GroupRecovery {
       MetadataService metadata,
       ReplicaManager replicas,
       LocalRaftGroups groups,
-      PeerLinks links,
+      ClusterRpc links,
       ReplicaSource source) {
     this.clusterId = clusterId;
     this.brokerId = brokerId;
@@ -78,9 +78,9 @@ public final class GroupRecovery {
   }
 
   RecoverGroupResponse recover(RecoverGroupRequest request) {
-    GroupKey key = ReplicaAdmin.keyOf(group, request.getTopic(), request.getPartition());
+    RaftGroupId key = ReplicaAdmin.keyOf(group, request.getTopic(), request.getPartition());
     if (request.getSeen()) {
-      submit(MetadataCommands.lossSeen(key));
+      submit(MetadataCommands.clearLoss(key));
       return RecoverGroupResponse.getDefaultInstance();
     }
     PartitionEntry target = group.state().group(key);
@@ -97,7 +97,7 @@ public final class GroupRecovery {
     RecoverGroupResponse.Builder response = RecoverGroupResponse.newBuilder();
     target.replicas().forEach(r -> response.addHeld(held(r, answers.get(r.broker()))));
     // Alone, but others are wanted: perhaps an earlier attempt broke off before it was told to all.
-    boolean goesOn = key.isMetadata() && metadataVoters() == 1 && target.wanted().size() > 1;
+    boolean goesOn = key.isMetadata() && metadataVoters() == 1 && target.voters().size() > 1;
     if (!goesOn) {
       refuseIfNotNeeded(key, target, answers);
     }
@@ -114,7 +114,7 @@ public final class GroupRecovery {
       return response.build();
     }
     confirm(request, target, answers);
-    MemberName survivor = nameOf(answers.get(chosen));
+    RaftMember survivor = nameOf(answers.get(chosen));
     MetadataCommand accepted =
         MetadataCommands.lossAccepted(
             key, survivor, answers.get(chosen).getTerm(), target.lastIdx(), text);
@@ -142,17 +142,17 @@ public final class GroupRecovery {
     }
   }
 
-  private static MemberName nameOf(ReplicaStateResponse state) {
+  private static RaftMember nameOf(ReplicaStateResponse state) {
     PeerId peer = PeerIds.parse(state.getReplica());
-    return new MemberName(PeerIds.brokerOf(peer), peer.getIdx());
+    return new RaftMember(PeerIds.brokerOf(peer), peer.getIdx());
   }
 
   private static HeldReplica held(ReplicaEntry replica, ReplicaStateResponse state) {
     HeldReplica.Builder held =
         HeldReplica.newBuilder()
             .setBroker(replica.broker())
-            .setReplica(MemberName.of(replica).toString());
-    if (state == null || !nameOf(state).equals(MemberName.of(replica))) {
+            .setReplica(RaftMember.of(replica).toString());
+    if (state == null || !nameOf(state).equals(RaftMember.of(replica))) {
       return held.build();
     }
     return held.setAnswers(true)
@@ -173,7 +173,7 @@ public final class GroupRecovery {
   }
 
   private static void refuseIfNotNeeded(
-      GroupKey key, PartitionEntry target, Map<Integer, ReplicaStateResponse> answers) {
+      RaftGroupId key, PartitionEntry target, Map<Integer, ReplicaStateResponse> answers) {
     answers.forEach(
         (broker, state) -> {
           if (state.getLeads()) {
@@ -185,14 +185,14 @@ public final class GroupRecovery {
     // exact, but the target differs from them only while replicas move.
     long voting =
         target.replicas().stream()
-            .filter(r -> r.place() != ReplicaEntry.Place.LEARNER)
+            .filter(r -> r.role() != ReplicaEntry.Role.LEARNER)
             .filter(r -> votes(r, answers.get(r.broker())))
             .count();
-    if (target.alone() == null && voting > target.wanted().size() / 2) {
+    if (target.soleSurvivor() == null && voting > target.voters().size() / 2) {
       throw ReplicaAdmin.refused(
           voting
               + " of "
-              + target.wanted().size()
+              + target.voters().size()
               + " replicas of "
               + key
               + " vote, so they elect a leader by themselves; see `cluster status`");
@@ -200,7 +200,7 @@ public final class GroupRecovery {
   }
 
   private static boolean votes(ReplicaEntry replica, ReplicaStateResponse state) {
-    return state != null && state.getVotes() && nameOf(state).equals(MemberName.of(replica));
+    return state != null && state.getVotes() && nameOf(state).equals(RaftMember.of(replica));
   }
 
   /**
@@ -212,11 +212,11 @@ public final class GroupRecovery {
     for (boolean learners : new boolean[] {false, true}) {
       for (Map.Entry<Integer, ReplicaStateResponse> each : answers.entrySet()) {
         ReplicaStateResponse state = each.getValue();
-        MemberName name = nameOf(state);
-        ReplicaEntry entry = target.named(name.broker(), name.idx());
+        RaftMember name = nameOf(state);
+        ReplicaEntry entry = target.replica(name.broker(), name.idx());
         if (!state.getJoins()
             && entry != null
-            && learners == (entry.place() == ReplicaEntry.Place.LEARNER)
+            && learners == (entry.role() == ReplicaEntry.Role.LEARNER)
             && (best == 0 || isBetter(state, answers.get(best)))) {
           best = each.getKey();
         }
@@ -260,7 +260,10 @@ public final class GroupRecovery {
   }
 
   private String text(
-      GroupKey key, PartitionEntry target, Map<Integer, ReplicaStateResponse> answers, int chosen) {
+      RaftGroupId key,
+      PartitionEntry target,
+      Map<Integer, ReplicaStateResponse> answers,
+      int chosen) {
     ReplicaStateResponse state = answers.get(chosen);
     End end = End.of(state);
     TreeSet<Integer> silent = silent(target, answers);

@@ -1,15 +1,15 @@
 package io.millrace.broker.admin;
 
-import io.millrace.broker.PeerLinks;
 import io.millrace.broker.api.ReplicaOperations;
-import io.millrace.broker.cluster.Balancer;
-import io.millrace.broker.cluster.GroupKey;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.MetadataGroup;
-import io.millrace.broker.cluster.PartitionEntry;
-import io.millrace.broker.cluster.ReplicaEntry;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.controller.ClusterRpc;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -46,7 +46,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
   private final int brokerId;
   private final MetadataGroup metadata;
   private final ReplicaManager replicas;
-  private final PeerLinks links;
+  private final ClusterRpc links;
   private final LeaderMover mover;
   private final ReplicaSource source;
   private final GroupRecovery recovery;
@@ -56,7 +56,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
       int brokerId,
       MetadataGroup metadata,
       ReplicaManager replicas,
-      PeerLinks links,
+      ClusterRpc links,
       LeaderMover mover,
       ReplicaSource source,
       GroupRecovery recovery,
@@ -72,9 +72,9 @@ public final class ReplicaAdmin implements ReplicaOperations {
   }
 
   /** The group that a request names. */
-  static GroupKey keyOf(MetadataGroup metadata, String topicName, int partition) {
+  static RaftGroupId keyOf(MetadataGroup metadata, String topicName, int partition) {
     if (topicName.isEmpty()) {
-      return GroupKey.METADATA;
+      return RaftGroupId.METADATA;
     }
     TopicEntry topic = metadata.state().topic(topicName);
     if (topic == null) {
@@ -91,7 +91,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
               + ", not "
               + partition);
     }
-    return new GroupKey(topic.id(), partition);
+    return new RaftGroupId(topic.id(), partition);
   }
 
   static MillraceException refused(String text) {
@@ -113,7 +113,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
         executor);
   }
 
-  private void rebuild(GroupKey key) {
+  private void rebuild(RaftGroupId key) {
     String group = key.groupName();
     PartitionEntry target = metadata.state().group(key);
     if (target == null || target.onBroker(brokerId) == null || !replicas.has(group)) {
@@ -132,8 +132,8 @@ public final class ReplicaAdmin implements ReplicaOperations {
    *
    * @return one of them, the preferred leader if it is among them
    */
-  private int requireOthersHaveAll(GroupKey key, PartitionEntry target) {
-    List<ReplicaEntry> voters = target.wanted();
+  private int requireOthersHaveAll(RaftGroupId key, PartitionEntry target) {
+    List<ReplicaEntry> voters = target.voters();
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(IN_SYNC_MILLIS);
     while (true) {
       Replica own = replicas.running(key.groupName());
@@ -178,7 +178,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
   }
 
   /** The last entry that a leader on another broker has, {@link #NO_LEADER} if there is none. */
-  private long leadersEnd(GroupKey key, PartitionEntry target) {
+  private long leadersEnd(RaftGroupId key, PartitionEntry target) {
     return ask(links, key, target, brokerId).values().stream()
         .filter(ReplicaStateResponse::getLeads)
         .mapToLong(ReplicaStateResponse::getLastIndex)
@@ -186,7 +186,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
         .orElse(NO_LEADER);
   }
 
-  private void handOver(GroupKey key, int to) {
+  private void handOver(RaftGroupId key, int to) {
     Replica replica = replicas.running(key.groupName());
     if (replica == null || !replica.isLeader()) {
       return;
@@ -196,7 +196,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
     } else {
       mover
           .move(
-              new Balancer.Move(
+              new LeaderBalancePlanner.Move(
                   new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, to))
           .join();
     }
@@ -221,7 +221,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
 
   /** What the other brokers say that have a replica, by broker; those that do not answer miss. */
   static Map<Integer, ReplicaStateResponse> ask(
-      PeerLinks links, GroupKey key, PartitionEntry target, int self) {
+      ClusterRpc links, RaftGroupId key, PartitionEntry target, int self) {
     TreeSet<Integer> brokers = new TreeSet<>();
     target.replicas().forEach(r -> brokers.add(r.broker()));
     brokers.remove(self);
@@ -248,7 +248,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
   }
 
   /** What this broker has itself, null if its log is not open. */
-  static ReplicaStateResponse own(ReplicaSource source, GroupKey key) {
+  static ReplicaStateResponse own(ReplicaSource source, RaftGroupId key) {
     try {
       return source.state(key.groupName());
     } catch (IOException e) {

@@ -3,7 +3,7 @@ package io.millrace.broker.admin;
 import com.alipay.sofa.jraft.core.State;
 import io.millrace.broker.api.BrokerStatusHandler;
 import io.millrace.broker.api.NetworkFaultsHandler;
-import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
@@ -14,10 +14,10 @@ import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchBudget;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.protocol.message.DiskLevel;
@@ -55,7 +55,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
 
   private final MetadataGroup metadataGroup;
   private final ReplicaManager replicas;
-  private final PeerRequests peerRequests;
+  private final RaftTransport peerRequests;
   private final LocalPartitions partitions;
   private final PartitionEnvironment environment;
   private final FetchBudget fetchBudget;
@@ -69,7 +69,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
   public StatusReport(
       MetadataGroup metadataGroup,
       ReplicaManager replicas,
-      PeerRequests peerRequests,
+      RaftTransport peerRequests,
       LocalPartitions partitions,
       PartitionEnvironment environment,
       FetchBudget fetchBudget,
@@ -244,7 +244,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     gauges.add(gauge("fetch.waiting", fetchBudget.waiting(), fetchBudget.maxWaiting()));
     gauges.add(gauge("scrub.bytes", replicas.scrubbedBytes(), 0));
     gauges.add(gauge("scrub.damaged.segments", replicas.scrubbedCorruptSegments(), 0));
-    gauges.add(gauge("clock.off.millis", environment.clock().offMillis(), 0));
+    gauges.add(gauge("clock.off.millis", environment.clock().skewMillis(), 0));
     gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
     Runtime jvm = Runtime.getRuntime();
     // Includes uncollected garbage.
@@ -290,7 +290,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
 
   @Override
   public List<PeerFaults> networkFaults() {
-    return NetworkFaultsHandler.toWire(faults.inForce());
+    return NetworkFaultsHandler.toWire(faults.active());
   }
 
   private static Gauge gauge(String name, long used, long limit) {

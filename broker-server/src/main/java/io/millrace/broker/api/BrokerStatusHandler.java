@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.LocalBroker;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusRequest;

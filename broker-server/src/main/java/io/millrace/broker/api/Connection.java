@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.raft.transport.PeerTranscript;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.protocol.message.PeerChannel;
 import java.util.Set;
 

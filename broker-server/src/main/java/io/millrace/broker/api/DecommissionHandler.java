@@ -1,10 +1,10 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.Deadlines;
-import io.millrace.broker.cluster.MetadataCommands;
-import io.millrace.broker.cluster.MetadataResults;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.DecommissionRequest;

@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.GroupRuntime;
+import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;

@@ -3,7 +3,7 @@ package io.millrace.broker.api;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;

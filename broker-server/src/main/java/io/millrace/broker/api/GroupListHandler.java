@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.GroupRuntime;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;

@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.NetworkFaults.Flow;
-import io.millrace.broker.raft.transport.NetworkFaults.Link;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.NetworkFaults.Flow;
+import io.millrace.broker.peer.NetworkFaults.Link;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FlowFaults;
@@ -67,7 +67,7 @@ public final class NetworkFaultsHandler implements RequestHandler {
     responder.respond(
         NetworkFaultsResponse.newBuilder()
             .setBrokerId(brokerId)
-            .addAllFaults(toWire(faults.inForce()))
+            .addAllFaults(toWire(faults.active()))
             .build());
   }
 

@@ -2,7 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;

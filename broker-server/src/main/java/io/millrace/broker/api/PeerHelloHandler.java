@@ -1,11 +1,11 @@
 package io.millrace.broker.api;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.broker.raft.transport.ClusterSecret;
-import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.broker.raft.transport.PeerTls;
-import io.millrace.broker.raft.transport.PeerTranscript;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.PeerTls;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerHelloRequest;
@@ -110,7 +110,7 @@ public final class PeerHelloHandler implements RequestHandler {
               + identity.id()
               + " asks of brokers; set peer.tls.* there too");
     }
-    String refusal = PeerTls.refusal(certificateNames, hello.getBrokerId());
+    String refusal = PeerTls.checkName(certificateNames, hello.getBrokerId());
     if (refusal != null) {
       throw unauthenticated("broker " + hello.getBrokerId() + ": " + refusal);
     }

@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.broker.raft.transport.PeerTranscript;
+import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerHelloRequest;

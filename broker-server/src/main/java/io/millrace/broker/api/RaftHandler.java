@@ -1,6 +1,6 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.RaftHeader;
 
@@ -10,9 +10,9 @@ import io.millrace.protocol.message.RaftHeader;
  */
 public final class RaftHandler implements RequestHandler {
 
-  private final PeerRequests requests;
+  private final RaftTransport requests;
 
-  public RaftHandler(PeerRequests requests) {
+  public RaftHandler(RaftTransport requests) {
     this.requests = requests;
   }
 

@@ -1,17 +1,17 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.Deadlines;
-import io.millrace.broker.cluster.GroupKey;
-import io.millrace.broker.cluster.MetadataCommands;
-import io.millrace.broker.cluster.MetadataResults;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.MetadataState;
-import io.millrace.broker.cluster.PartitionEntry;
-import io.millrace.broker.cluster.ReplicaEntry;
-import io.millrace.broker.cluster.TargetPlanner;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.controller.ReassignmentPlanner;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PartitionMove;
@@ -53,11 +53,12 @@ public final class ReassignHandler implements RequestHandler {
     }
     if (header.getAction() == ReassignAction.REASSIGN_PLAN) {
       header.getTopicsList().forEach(topic -> existing(state, topic));
-      Map<GroupKey, List<Integer>> plan = TargetPlanner.even(state, header.getTopicsList());
+      Map<RaftGroupId, List<Integer>> plan =
+          ReassignmentPlanner.even(state, header.getTopicsList());
       responder.respond(answer(state, plan, state.index()));
       return;
     }
-    Map<GroupKey, List<Integer>> moves = new TreeMap<>();
+    Map<RaftGroupId, List<Integer>> moves = new TreeMap<>();
     for (PartitionMove move : header.getPartitionsList()) {
       moves.put(key(state, move), move.getToList());
     }
@@ -75,7 +76,8 @@ public final class ReassignHandler implements RequestHandler {
         "reassignment");
   }
 
-  private static MetadataCommand targets(MetadataState state, Map<GroupKey, List<Integer>> moves) {
+  private static MetadataCommand targets(
+      MetadataState state, Map<RaftGroupId, List<Integer>> moves) {
     if (moves.isEmpty()) {
       throw new RequestRejectedException(ErrorCode.REJECTED, "the plan names no partition");
     }
@@ -95,7 +97,7 @@ public final class ReassignHandler implements RequestHandler {
     return topic;
   }
 
-  private static GroupKey key(MetadataState state, PartitionMove move) {
+  private static RaftGroupId key(MetadataState state, PartitionMove move) {
     TopicEntry topic = existing(state, move.getTopic());
     if (topic.partition(move.getPartition()) == null) {
       throw new RequestRejectedException(
@@ -107,11 +109,11 @@ public final class ReassignHandler implements RequestHandler {
               + ", not "
               + move.getPartition());
     }
-    return new GroupKey(topic.id(), move.getPartition());
+    return new RaftGroupId(topic.id(), move.getPartition());
   }
 
   private static ReassignResponse toResponse(
-      MetadataState before, Map<GroupKey, List<Integer>> moves, MetadataResult result) {
+      MetadataState before, Map<RaftGroupId, List<Integer>> moves, MetadataResult result) {
     if (MetadataResults.isDone(result)) {
       return answer(before, moves, result.getIndex());
     }
@@ -121,7 +123,7 @@ public final class ReassignHandler implements RequestHandler {
   }
 
   private static ReassignResponse answer(
-      MetadataState before, Map<GroupKey, List<Integer>> moves, long index) {
+      MetadataState before, Map<RaftGroupId, List<Integer>> moves, long index) {
     ReassignResponse.Builder answer =
         ReassignResponse.newBuilder()
             .setContext(ResponseContext.newBuilder().setMetadataIndex(index));
@@ -132,7 +134,7 @@ public final class ReassignHandler implements RequestHandler {
               PartitionMove.newBuilder()
                   .setTopic(before.topic(key.topicId()).name())
                   .setPartition(key.partition())
-                  .addAllFrom(partition.wanted().stream().map(ReplicaEntry::broker).toList())
+                  .addAllFrom(partition.voters().stream().map(ReplicaEntry::broker).toList())
                   .addAllTo(to));
         });
     return answer.build();

@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.Balancer;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -40,8 +40,8 @@ public final class TransferLeaderHandler implements RequestHandler {
       throw RequestLimits.malformed(
           "a topic id has 16 bytes, this one " + header.getTopicId().size());
     }
-    Balancer.Move move =
-        new Balancer.Move(
+    LeaderBalancePlanner.Move move =
+        new LeaderBalancePlanner.Move(
             new LeaderDirectory.Key(topicId, header.getPartition()),
             brokerId,
             header.getToBroker());
@@ -53,8 +53,8 @@ public final class TransferLeaderHandler implements RequestHandler {
         "transfer of leadership");
   }
 
-  private static TransferLeaderResponse toResponse(LeaderMover.Answer answer) {
-    return answer.begun()
+  private static TransferLeaderResponse toResponse(LeaderMover.Result answer) {
+    return answer.started()
         ? TransferLeaderResponse.getDefaultInstance()
         : TransferLeaderResponse.newBuilder()
             .setContext(

@@ -2,6 +2,11 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
 import java.util.function.Consumer;
 import java.util.function.Function;

@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.TopicSettingsRules.Refusal;
 import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.AssignedReplica;
 import io.millrace.broker.cluster.message.CreateTopic;
@@ -8,6 +7,15 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.RegisterBroker;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules.Refusal;
+import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;

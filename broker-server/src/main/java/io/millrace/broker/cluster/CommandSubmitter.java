@@ -2,6 +2,10 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.ProposalOutcome;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;

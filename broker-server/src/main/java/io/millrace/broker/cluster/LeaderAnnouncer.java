@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.common.Scheduler;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import java.util.Collection;
 import java.util.TreeMap;

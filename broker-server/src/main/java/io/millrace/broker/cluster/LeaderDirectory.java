@@ -1,5 +1,8 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;
 import java.util.ArrayList;

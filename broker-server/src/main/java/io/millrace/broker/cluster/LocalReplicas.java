@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.util.Collection;
@@ -34,12 +35,12 @@ public interface LocalReplicas {
   /**
    * A replica to start.
    *
-   * @param founders brokers of the replicas with which the partition began: the initial
+   * @param initialVoters brokers of the replicas with which the partition began: the initial
    *     configuration of its Raft group, for one of them
    */
-  record Start(ReplicaId id, String topic, TopicSettings settings, List<Integer> founders) {
+  record Start(ReplicaId id, String topic, TopicSettings settings, List<Integer> initialVoters) {
     public Start {
-      founders = List.copyOf(founders);
+      initialVoters = List.copyOf(initialVoters);
     }
   }
 
@@ -98,7 +99,7 @@ public interface LocalReplicas {
    *
    * <p>Durability: when this returns the move survives a power cut.
    */
-  void stopAndSetAside(ReplicaId id) throws IOException;
+  void stopAndQuarantine(ReplicaId id) throws IOException;
 
   /**
    * Stops a replica of a deleted topic if it runs, and deletes all that is left of it here, also

@@ -1,5 +1,15 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.AcceptedLoss;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.MetadataRequest;
@@ -88,11 +98,11 @@ final class MetadataDescriber {
     int replicas = 0;
     // Its target has given the vote away before the group has.
     boolean voter = group.memberBrokers().contains(broker.id());
-    for (GroupKey key : state.groupKeys()) {
+    for (RaftGroupId key : state.groupKeys()) {
       for (ReplicaEntry replica : state.group(key).replicas()) {
         boolean here = replica.broker() == broker.id();
         if (here && key.isMetadata()) {
-          voter |= replica.place() != ReplicaEntry.Place.LEARNER;
+          voter |= replica.role() != ReplicaEntry.Role.LEARNER;
         } else if (here) {
           replicas++;
         }
@@ -113,7 +123,7 @@ final class MetadataDescriber {
   private static PossibleLoss describe(MetadataState state, AcceptedLoss loss) {
     PossibleLoss.Builder described =
         PossibleLoss.newBuilder().setGroup(loss.group()).setText(loss.text());
-    for (GroupKey key : state.groupKeys()) {
+    for (RaftGroupId key : state.groupKeys()) {
       if (!key.isMetadata() && key.groupName().equals(loss.group())) {
         described.setTopic(state.topic(key.topicId()).name()).setPartition(key.partition());
       }
@@ -166,7 +176,7 @@ final class MetadataDescriber {
         .setIncarnation(replica.incarnation().toString())
         .setStarted(replica.started())
         .setPlace(
-            switch (replica.place()) {
+            switch (replica.role()) {
               case VOTER -> ReplicaPlace.REPLICA_VOTER;
               case LEAVING -> ReplicaPlace.REPLICA_LEAVING;
               case LEARNER -> ReplicaPlace.REPLICA_LEARNER;

@@ -1,5 +1,8 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -29,7 +32,7 @@ public final class Placement {
       Load load = new Load();
       for (TopicEntry topic : topics) {
         for (PartitionEntry partition : topic.partitions()) {
-          load.add(partition.wanted().stream().map(ReplicaEntry::broker).toList());
+          load.add(partition.voters().stream().map(ReplicaEntry::broker).toList());
         }
       }
       return load;

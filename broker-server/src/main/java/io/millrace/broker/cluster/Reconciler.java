@@ -3,6 +3,16 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.DeletedTopic;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -57,7 +67,7 @@ import org.slf4j.LoggerFactory;
 public final class Reconciler {
 
   /** Longest pause between passes, for directories that change without a metadata change. */
-  public static final long SLOW_MILLIS = 10_000;
+  public static final long IDLE_MILLIS = 10_000;
 
   /**
    * Shortest pause between passes, so that a step that is due but cannot be taken does not spin.
@@ -68,7 +78,7 @@ public final class Reconciler {
   static final int REPORT_SIZE = 200;
 
   /** Directories between two looks at whether the broker stops. */
-  private static final int CREATED_AT_ONCE = 64;
+  private static final int CREATE_BATCH_SIZE = 64;
 
   static final long REPORT_TIMEOUT_MILLIS = 10_000;
 
@@ -86,7 +96,7 @@ public final class Reconciler {
   private final Map<ReplicaId, Long> reported = new HashMap<>();
   private final Map<ReplicaId, String> notStarted = new TreeMap<>();
   private volatile boolean stopped;
-  private volatile MetadataState passed = MetadataState.EMPTY;
+  private volatile MetadataState reconciled = MetadataState.EMPTY;
   private volatile CompletableFuture<MetadataResult> waitingFor;
 
   /**
@@ -110,7 +120,7 @@ public final class Reconciler {
   private record Target(ReplicaId id, TopicEntry topic, ReplicaEntry replica) {
     LocalReplicas.Start toStart() {
       return new LocalReplicas.Start(
-          id, topic.name(), topic.settings(), topic.partition(id.partition()).founders());
+          id, topic.name(), topic.settings(), topic.partition(id.partition()).initialVoters());
     }
 
     /** An earlier replica of the partition may still be here. */
@@ -126,13 +136,13 @@ public final class Reconciler {
    */
   public long runPass() throws InterruptedException {
     MetadataState state = metadata.state();
-    boolean fresh = caughtUp.test(state);
+    boolean current = caughtUp.test(state);
     List<Target> targets = targetsIn(state);
     reported.values().removeIf(index -> index <= state.index());
 
     // First: its place is needed for a later replica of the same partition.
     List<ReplicaId> removed = removedHere(state);
-    report("removed", fresh ? discard(removed) : List.of(), MetadataCommands::replicasRemoved);
+    report("removed", current ? discard(removed) : List.of(), MetadataCommands::replicasRemoved);
 
     Set<ReplicaId> running = local.running();
     List<Target> toCreate = new ArrayList<>();
@@ -140,13 +150,13 @@ public final class Reconciler {
     List<ReplicaId> lost = new ArrayList<>();
     for (Target target : targets) {
       if (stopped) {
-        return SLOW_MILLIS;
+        return IDLE_MILLIS;
       }
       if (running.contains(target.id())) {
         retries.succeeded(target.id());
-        forgetMark(target.id());
+        clearNotStarted(target.id());
       } else if (retries.isDue(target.id(), nowMillis.getAsLong())) {
-        step(target, fresh, toCreate, toReport, lost);
+        step(target, current, toCreate, toReport, lost);
       }
     }
     create(toCreate, toReport);
@@ -156,23 +166,23 @@ public final class Reconciler {
     Set<ReplicaId> directories = local.directories();
     Set<ReplicaId> deleted = deletedHere(state, directories);
     report("removed", removeDeleted(deleted), MetadataCommands::replicasRemoved);
-    if (fresh && !stopped) {
-      setAsideUnknown(state, directories);
+    if (current && !stopped) {
+      quarantineUnknown(state, directories);
     }
     deleted.addAll(removed);
     forgetOthers(targets, deleted, directories);
     if (!stopped) {
-      passed = state;
+      reconciled = state;
     }
-    return Math.max(MIN_PAUSE_MILLIS, Math.min(SLOW_MILLIS, millisUntilRetry()));
+    return Math.max(MIN_PAUSE_MILLIS, Math.min(IDLE_MILLIS, millisUntilRetry()));
   }
 
   /**
    * The newest state that a whole pass has gone through: each replica that it wants here is started
    * or has a problem that is shown. Any thread.
    */
-  public MetadataState lastPassed() {
-    return passed;
+  public MetadataState lastReconciled() {
+    return reconciled;
   }
 
   /** Until the earliest retry of a failed step; Long.MAX_VALUE without one. */
@@ -208,13 +218,13 @@ public final class Reconciler {
 
   private void step(
       Target target,
-      boolean fresh,
+      boolean current,
       List<Target> toCreate,
       List<ReplicaId> toReport,
       List<ReplicaId> lost) {
     ReplicaId id = target.id();
     if (!target.replica().incarnation().equals(self.incarnation())) {
-      mark(
+      markNotStarted(
           target,
           "it belongs to data directory "
               + target.replica().incarnation()
@@ -228,25 +238,25 @@ public final class Reconciler {
         return; // Its directory and votes are in the way; their end is reported first.
       }
       if (directory == DirectoryState.FOREIGN) {
-        if (!fresh || !setAsideGone(target)) {
-          mark(target, "its directory belongs to another replica: move that away");
+        if (!current || !quarantineRetired(target)) {
+          markNotStarted(target, "its directory belongs to another replica: move that away");
         }
       } else if (target.replica().started()) {
         if (directory == DirectoryState.PRESENT) {
           local.start(target.toStart());
           retries.succeeded(id);
-          forgetMark(id);
-        } else if (fresh && !local.recreateLost(id)) {
+          clearNotStarted(id);
+        } else if (current && !local.recreateLost(id)) {
           // Not before: in an old state a topic can still be there that was deleted meanwhile.
           if (canBeReplaced(target)) {
             if (directory == DirectoryState.EMPTY) {
-              local.stopAndSetAside(id); // Nobody knows what that is; its successor begins anew.
+              local.stopAndQuarantine(id); // Nobody knows what that is; its successor begins anew.
             }
             lost.add(id);
           }
-          mark(target, lostText(directory, target.topic().settings().getReplicas() == 1));
+          markNotStarted(target, lostText(directory, target.topic().settings().getReplicas() == 1));
         }
-      } else if (fresh && !reported.containsKey(id)) {
+      } else if (current && !reported.containsKey(id)) {
         if (directory == DirectoryState.PRESENT) {
           toReport.add(id);
         } else {
@@ -270,15 +280,15 @@ public final class Reconciler {
   }
 
   /** A directory of this broker from before it was given up: kept, and out of the way. */
-  private boolean setAsideGone(Target target) throws IOException {
+  private boolean quarantineRetired(Target target) throws IOException {
     ReplicaId id = target.id();
     for (ReplicaId present : local.directories()) {
       if (present.topicId().equals(id.topicId())
           && present.partition() == id.partition()
           && present.idx() != id.idx()
-          && target.topic().partition(id.partition()).isGone(self.id(), present.idx())) {
+          && target.topic().partition(id.partition()).isRetired(self.id(), present.idx())) {
         LOG.warn("{} is a replica no more: it is set aside, not deleted", present);
-        local.stopAndSetAside(present);
+        local.stopAndQuarantine(present);
         return true;
       }
     }
@@ -287,16 +297,17 @@ public final class Reconciler {
 
   private void cannotStart(Target target, Exception cause) {
     failed(target.id(), "cannot start: " + cause.getMessage(), cause);
-    mark(target, "cannot start: " + cause.getMessage());
+    markNotStarted(target, "cannot start: " + cause.getMessage());
   }
 
   /** Creates directories and adds those that it created to what is to be reported. */
   private void create(List<Target> toCreate, List<ReplicaId> toReport) {
-    for (int from = 0; from < toCreate.size() && !stopped; from += CREATED_AT_ONCE) {
-      List<Target> some = toCreate.subList(from, Math.min(toCreate.size(), from + CREATED_AT_ONCE));
+    for (int from = 0; from < toCreate.size() && !stopped; from += CREATE_BATCH_SIZE) {
+      List<Target> batch =
+          toCreate.subList(from, Math.min(toCreate.size(), from + CREATE_BATCH_SIZE));
       Map<ReplicaId, Exception> failures =
-          local.createDirectories(some.stream().map(Target::id).toList());
-      for (Target target : some) {
+          local.createDirectories(batch.stream().map(Target::id).toList());
+      for (Target target : batch) {
         Exception failure = failures.get(target.id());
         if (failure == null) {
           toReport.add(target.id());
@@ -323,13 +334,13 @@ public final class Reconciler {
     MetadataCommand of(int broker, UUID incarnation, List<ReplicaId> replicas);
   }
 
-  private void report(String what, List<ReplicaId> replicas, Report report)
+  private void report(String event, List<ReplicaId> replicas, Report report)
       throws InterruptedException {
     for (int from = 0; from < replicas.size(); from += REPORT_SIZE) {
-      List<ReplicaId> some = replicas.subList(from, Math.min(replicas.size(), from + REPORT_SIZE));
-      String error = submit(report.of(self.id(), self.incarnation(), some), some);
+      List<ReplicaId> batch = replicas.subList(from, Math.min(replicas.size(), from + REPORT_SIZE));
+      String error = submit(report.of(self.id(), self.incarnation(), batch), batch);
       if (error != null) {
-        some.forEach(id -> failed(id, "cannot report as " + what + ": " + error, null));
+        batch.forEach(id -> failed(id, "cannot report as " + event + ": " + error, null));
       }
     }
   }
@@ -394,7 +405,7 @@ public final class Reconciler {
       if (!stopped && !reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong())) {
         try {
           local.discard(id);
-          forgetMark(id);
+          clearNotStarted(id);
           gone.add(id);
         } catch (IOException | RuntimeException e) {
           failed(id, "cannot remove the replica, which left its group: " + e.getMessage(), e);
@@ -442,7 +453,7 @@ public final class Reconciler {
         throw new IOException("its directory belongs to another replica: move that away");
       }
       local.stopAndDelete(id);
-      forgetMark(id);
+      clearNotStarted(id);
       return true;
     } catch (IOException | RuntimeException e) {
       failed(id, "cannot remove the replica of a deleted topic: " + e.getMessage(), e);
@@ -454,12 +465,12 @@ public final class Reconciler {
    * A directory of a topic that never was, or that was deleted so long ago that nobody remembers:
    * no proof that its data is worthless, so it is kept.
    */
-  private void setAsideUnknown(MetadataState state, Set<ReplicaId> directories) {
+  private void quarantineUnknown(MetadataState state, Set<ReplicaId> directories) {
     Set<ReplicaId> here = new TreeSet<>(directories);
     here.addAll(local.running());
     for (ReplicaId id : here) {
       boolean unknown = state.topic(id.topicId()) == null && state.deleted(id.topicId()) == null;
-      if ((unknown || isGivenUp(state, id)) && retries.isDue(id, nowMillis.getAsLong())) {
+      if ((unknown || isAbandoned(state, id)) && retries.isDue(id, nowMillis.getAsLong())) {
         try {
           if (!unknown && local.directory(id) != DirectoryState.PRESENT) {
             continue; // It does not say that it is this one: perhaps a later one has its place.
@@ -468,7 +479,7 @@ public final class Reconciler {
               "{} {}: it is set aside, not deleted",
               id,
               unknown ? "belongs to no topic of this cluster" : "is no replica any more");
-          local.stopAndSetAside(id);
+          local.stopAndQuarantine(id);
           retries.succeeded(id);
         } catch (IOException | RuntimeException e) {
           failed(id, "cannot set aside the replica of an unknown topic: " + e.getMessage(), e);
@@ -480,23 +491,23 @@ public final class Reconciler {
   /**
    * Neither wanted nor removed by its group: the group went on without it, or forgot its broker.
    */
-  private boolean isGivenUp(MetadataState state, ReplicaId id) {
-    PartitionEntry partition = state.group(new GroupKey(id.topicId(), id.partition()));
+  private boolean isAbandoned(MetadataState state, ReplicaId id) {
+    PartitionEntry partition = state.group(new RaftGroupId(id.topicId(), id.partition()));
     return partition != null
-        && partition.isGone(self.id(), id.idx())
+        && partition.isRetired(self.id(), id.idx())
         && partition.removed().stream()
             .noneMatch(r -> r.broker() == self.id() && r.idx() == id.idx());
   }
 
   private void forgetOthers(
       List<Target> targets, Set<ReplicaId> deleted, Set<ReplicaId> directories) {
-    Set<ReplicaId> concern = new HashSet<>();
-    targets.forEach(target -> concern.add(target.id()));
+    Set<ReplicaId> relevant = new HashSet<>();
+    targets.forEach(target -> relevant.add(target.id()));
     Set<ReplicaId> unwanted;
     Set<String> stillShown = new HashSet<>();
     synchronized (notStarted) {
       unwanted = new TreeSet<>(notStarted.keySet());
-      notStarted.keySet().retainAll(concern);
+      notStarted.keySet().retainAll(relevant);
       unwanted.removeAll(notStarted.keySet());
       notStarted.keySet().forEach(id -> stillShown.add(id.groupName()));
     }
@@ -505,11 +516,11 @@ public final class Reconciler {
         local.forgetNotStarted(id);
       }
     }
-    concern.addAll(deleted);
-    concern.addAll(directories);
-    concern.addAll(local.running());
-    retries.retainAll(concern);
-    reported.keySet().retainAll(concern);
+    relevant.addAll(deleted);
+    relevant.addAll(directories);
+    relevant.addAll(local.running());
+    retries.retainAll(relevant);
+    reported.keySet().retainAll(relevant);
   }
 
   private void failed(ReplicaId id, String reason, Exception cause) {
@@ -518,7 +529,7 @@ public final class Reconciler {
     retries.failed(id, reason, nowMillis.getAsLong());
   }
 
-  private void mark(Target target, String reason) {
+  private void markNotStarted(Target target, String reason) {
     String before;
     synchronized (notStarted) {
       before = notStarted.put(target.id(), reason);
@@ -529,7 +540,7 @@ public final class Reconciler {
     }
   }
 
-  private void forgetMark(ReplicaId id) {
+  private void clearNotStarted(ReplicaId id) {
     synchronized (notStarted) {
       notStarted.remove(id);
     }

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import java.util.Collection;
 import java.util.Map;
 import java.util.TreeMap;

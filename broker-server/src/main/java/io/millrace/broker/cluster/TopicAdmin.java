@@ -1,7 +1,14 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.TopicSettingsRules.Refusal;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules.Refusal;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;

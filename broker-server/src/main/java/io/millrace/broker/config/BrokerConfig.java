@@ -3,7 +3,6 @@ package io.millrace.broker.config;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.transport.PeerTlsFiles;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -1,7 +1,7 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import java.util.Map;

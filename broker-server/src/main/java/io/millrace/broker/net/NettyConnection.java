@@ -1,9 +1,9 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerTls;
-import io.millrace.broker.raft.transport.PeerTranscript;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.security.PeerTls;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.protocol.message.PeerChannel;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
@@ -234,7 +234,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   /** Any thread. Takes over the response; a commanded fault can swallow it. */
   void send(OutboundResponse response) {
-    if (role == Role.PEER && faults.losesTo(peerBrokerId)) {
+    if (role == Role.PEER && faults.dropsTo(peerBrokerId)) {
       response.discard();
       runOnEventLoop(this::responseSent);
       return;

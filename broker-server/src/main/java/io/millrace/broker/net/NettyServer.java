@@ -1,9 +1,9 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Routes;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerFaultHandler;
-import io.millrace.broker.raft.transport.PeerTls;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.PeerFaultHandler;
+import io.millrace.broker.security.PeerTls;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.message.Gauge;
 import io.netty.bootstrap.ServerBootstrap;

@@ -1,6 +1,6 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.raft.transport.PeerTls;
+import io.millrace.broker.security.PeerTls;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;

@@ -2,8 +2,8 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.peer.ClusterClock;
 import io.millrace.broker.raft.RaftGroup;
-import io.millrace.broker.raft.transport.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;

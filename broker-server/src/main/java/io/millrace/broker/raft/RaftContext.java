@@ -2,9 +2,9 @@ package io.millrace.broker.raft;
 
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.transport.PeerNetwork;
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.raft.transport.RaftTransport;
 
 /**
  * The services shared by all replicas of a broker.
@@ -17,7 +17,7 @@ public record RaftContext(
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,
-    PeerRequests requests,
+    RaftTransport requests,
     RaftSettings settings,
     DiskSpace diskSpace,
     boolean rebooted) {}

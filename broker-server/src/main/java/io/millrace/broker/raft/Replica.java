@@ -22,6 +22,7 @@ import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import java.io.IOException;
 import java.nio.ByteBuffer;

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.transport.PeerIds;
 
 /**
  * Adapts JRaft's state machine callbacks to a {@link ReplicaStateMachine} and triggers checkpoints

@@ -1,10 +1,10 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.Balancer;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.MetadataGroup;
-import io.millrace.broker.cluster.ReplicaId;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
@@ -79,17 +79,17 @@ public final class LeaderTransfers implements AutoCloseable {
     }
   }
 
-  public CompletableFuture<LeaderMover.Answer> move(Balancer.Move move) {
+  public CompletableFuture<LeaderMover.Result> move(LeaderBalancePlanner.Move move) {
     LeaderDirectory.Key key = move.key();
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
     if (partition == null || replica == null || partition.leaderTerm() == 0) {
       return CompletableFuture.completedFuture(
-          new LeaderMover.Answer(false, "broker " + brokerId + " does not lead " + key));
+          new LeaderMover.Result(false, "broker " + brokerId + " does not lead " + key));
     }
     if (!canLead.test(move.to())) {
       return CompletableFuture.completedFuture(
-          new LeaderMover.Answer(
+          new LeaderMover.Result(
               false,
               "broker "
                   + move.to()
@@ -99,13 +99,13 @@ public final class LeaderTransfers implements AutoCloseable {
     }
     if (!replica.canTransferTo(move.to())) {
       return CompletableFuture.completedFuture(
-          new LeaderMover.Answer(
+          new LeaderMover.Result(
               false, "the replica on broker " + move.to() + " is lagging or offline"));
     }
     return transfer(partition, replica, move.to());
   }
 
-  private CompletableFuture<LeaderMover.Answer> transfer(
+  private CompletableFuture<LeaderMover.Result> transfer(
       Partition partition, Replica replica, int to) {
     return partition
         .closeForTransfer()
@@ -116,10 +116,10 @@ public final class LeaderTransfers implements AutoCloseable {
               // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
               boolean ready = failure == null || !replicas.withHungDisk().isEmpty();
               if (ready && replica.transferLeadership(to)) {
-                return new LeaderMover.Answer(true, "");
+                return new LeaderMover.Result(true, "");
               }
               partition.cancelTransfer();
-              return new LeaderMover.Answer(
+              return new LeaderMover.Result(
                   false,
                   failure == null
                       ? "the Raft group rejected the transfer"

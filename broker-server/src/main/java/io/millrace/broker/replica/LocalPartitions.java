@@ -5,8 +5,8 @@ import io.millrace.broker.ReplicaDirectories;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.ReplicaId;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogIdentity;
@@ -15,10 +15,10 @@ import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
-import io.millrace.broker.raft.PeerIds;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
@@ -239,7 +239,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private ReplicaSpec specOf(Start replica) {
     ReplicaId id = replica.id();
     List<PeerId> initialVoters =
-        replica.founders().stream().map(voter -> PeerIds.of(voter, 0)).toList();
+        replica.initialVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList();
     return new ReplicaSpec(
         id.groupName(),
         id.groupName(),
@@ -265,7 +265,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   @Override
-  public void stopAndSetAside(ReplicaId id) throws IOException {
+  public void stopAndQuarantine(ReplicaId id) throws IOException {
     stop(id);
     directories.setAside(id);
     forget(id);

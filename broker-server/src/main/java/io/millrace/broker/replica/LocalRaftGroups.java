@@ -1,18 +1,18 @@
 package io.millrace.broker.replica;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.PeerLinks;
-import io.millrace.broker.cluster.Balancer;
-import io.millrace.broker.cluster.GroupKey;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.LedGroups;
-import io.millrace.broker.cluster.MemberName;
+import io.millrace.broker.cluster.controller.ClusterRpc;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.cluster.controller.LedRaftGroups;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.raft.GroupMembers;
-import io.millrace.broker.raft.PeerIds;
 import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -25,12 +25,12 @@ import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
 
 /** Gives the membership driver access to the Raft groups on this broker. Thread-safe. */
-public final class LocalRaftGroups implements LedGroups {
+public final class LocalRaftGroups implements LedRaftGroups {
 
   private final int brokerId;
   private final ReplicaManager replicas;
   private final PartitionLookup partitions;
-  private final PeerLinks links;
+  private final ClusterRpc links;
   private final LeaderMover mover;
   private final IntPredicate canLead;
   private volatile Map<String, String> progress = Map.of();
@@ -43,7 +43,7 @@ public final class LocalRaftGroups implements LedGroups {
       int brokerId,
       ReplicaManager replicas,
       PartitionLookup partitions,
-      PeerLinks links,
+      ClusterRpc links,
       LeaderMover mover,
       IntPredicate canLead) {
     this.brokerId = brokerId;
@@ -63,7 +63,7 @@ public final class LocalRaftGroups implements LedGroups {
   }
 
   @Override
-  public Led led(GroupKey key) {
+  public LeaderState leaderState(RaftGroupId key) {
     if (key.isMetadata() && metadataMembersFrozen) {
       return null;
     }
@@ -73,7 +73,7 @@ public final class LocalRaftGroups implements LedGroups {
     if (members == null || members.settled() && !replica.hasQuorumContact()) {
       return null;
     }
-    return new Led(
+    return new LeaderState(
         nameOf(replica.spec().self()),
         members.term(),
         members.index(),
@@ -83,23 +83,24 @@ public final class LocalRaftGroups implements LedGroups {
         names(members.learners()));
   }
 
-  private static MemberName nameOf(PeerId peer) {
-    return new MemberName(PeerIds.brokerOf(peer), peer.getIdx());
+  private static RaftMember nameOf(PeerId peer) {
+    return new RaftMember(PeerIds.brokerOf(peer), peer.getIdx());
   }
 
-  private static Set<MemberName> names(Collection<PeerId> peers) {
+  private static Set<RaftMember> names(Collection<PeerId> peers) {
     return peers.stream()
         .map(LocalRaftGroups::nameOf)
         .collect(Collectors.toCollection(TreeSet::new));
   }
 
-  private static List<PeerId> peers(Collection<MemberName> names) {
+  private static List<PeerId> peers(Collection<RaftMember> names) {
     return names.stream().map(name -> PeerIds.of(name.broker(), name.idx())).toList();
   }
 
   @Override
-  public CompletableFuture<List<Answer>> ask(GroupKey key, Collection<Integer> brokers) {
-    List<CompletableFuture<Answer>> requests = new ArrayList<>();
+  public CompletableFuture<List<MemberState>> queryMembers(
+      RaftGroupId key, Collection<Integer> brokers) {
+    List<CompletableFuture<MemberState>> requests = new ArrayList<>();
     for (int broker : brokers) {
       requests.add(
           links
@@ -115,11 +116,11 @@ public final class LocalRaftGroups implements LedGroups {
                     .toList());
   }
 
-  private static Answer toMemberState(ReplicaStateResponse state) {
+  private static MemberState toMemberState(ReplicaStateResponse state) {
     if (state.getContext().hasError() || !state.getPresent() || state.getReplica().isEmpty()) {
       return null;
     }
-    return new Answer(
+    return new MemberState(
         nameOf(PeerIds.parse(state.getReplica())),
         state.getVotes(),
         state.getMembersIndex(),
@@ -128,7 +129,7 @@ public final class LocalRaftGroups implements LedGroups {
 
   @Override
   public CompletableFuture<String> change(
-      GroupKey key, Collection<MemberName> voters, Collection<MemberName> learners) {
+      RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners) {
     CompletableFuture<String> outcome = new CompletableFuture<>();
     Replica replica = replicas.running(key.groupName());
     if (replica == null) {
@@ -145,7 +146,7 @@ public final class LocalRaftGroups implements LedGroups {
   }
 
   @Override
-  public void nudge(GroupKey key) {
+  public void appendNoOp(RaftGroupId key) {
     Partition partition = partitions.find(key.topicId(), key.partition());
     if (partition != null) {
       partition.appendNoOp();
@@ -153,23 +154,23 @@ public final class LocalRaftGroups implements LedGroups {
   }
 
   @Override
-  public boolean couldLead(GroupKey key, int broker) {
+  public boolean couldLead(RaftGroupId key, int broker) {
     Replica replica = replicas.running(key.groupName());
     return replica != null && canLead.test(broker) && replica.canTransferTo(broker);
   }
 
   @Override
-  public CompletableFuture<String> moveLeader(GroupKey key, int toBroker) {
+  public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
     if (!key.isMetadata()) {
       return mover
           .move(
-              new Balancer.Move(
+              new LeaderBalancePlanner.Move(
                   new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, toBroker))
           .handle(
               (response, failure) ->
                   failure != null
                       ? String.valueOf(failure)
-                      : response.begun() ? "" : response.reason());
+                      : response.started() ? "" : response.reason());
     }
     Replica replica = replicas.running(key.groupName());
     return CompletableFuture.completedFuture(
@@ -179,7 +180,7 @@ public final class LocalRaftGroups implements LedGroups {
   }
 
   @Override
-  public void goOnAlone(GroupKey key, MemberName self) {
+  public void forceSingleVoter(RaftGroupId key, RaftMember self) {
     Replica replica = replicas.running(key.groupName());
     if (replica == null) {
       replicas.forceStart(key.groupName());
@@ -189,7 +190,7 @@ public final class LocalRaftGroups implements LedGroups {
   }
 
   @Override
-  public void show(Map<GroupKey, String> newProgress) {
+  public void reportProgress(Map<RaftGroupId, String> newProgress) {
     progress =
         newProgress.entrySet().stream()
             .collect(Collectors.toMap(e -> e.getKey().groupName(), Map.Entry::getValue));

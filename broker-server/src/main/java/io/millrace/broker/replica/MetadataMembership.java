@@ -2,7 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.DataDirectory;
 import io.millrace.broker.TwoCopies;
-import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.raft.ReplicaSpec;
 import java.io.IOException;

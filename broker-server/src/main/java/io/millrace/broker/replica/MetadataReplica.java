@@ -2,17 +2,17 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.DataDirectory;
 import io.millrace.broker.RaftDirectory;
-import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.broker.cluster.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.raft.PeerIds;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.StateMachineFactory;
+import io.millrace.broker.raft.transport.PeerIds;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 

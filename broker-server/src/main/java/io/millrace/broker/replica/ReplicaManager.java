@@ -67,7 +67,7 @@ public final class ReplicaManager implements AutoCloseable {
     context
         .network()
         .disks()
-        .own(
+        .setLocal(
             () -> context.diskSpace().level() != DiskSpace.Level.ROOMY,
             () -> !withHungDisk().isEmpty());
     // The sooner leaders hear of a full disk, the less they have on its way to it.

@@ -1,9 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.MetadataGroup;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.ReplicaId;
-import io.millrace.broker.cluster.TopicEntry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.partition.Partition;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.cluster.LocalBroker;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -27,7 +27,7 @@ import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.SliceInspector;
-import io.millrace.broker.raft.transport.ClusterClock;
+import io.millrace.broker.peer.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;

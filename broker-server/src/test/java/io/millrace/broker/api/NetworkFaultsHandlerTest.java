@@ -3,9 +3,9 @@ package io.millrace.broker.api;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.NetworkFaults.Flow;
-import io.millrace.broker.raft.transport.NetworkFaults.Link;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.NetworkFaults.Flow;
+import io.millrace.broker.peer.NetworkFaults.Link;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
@@ -69,9 +69,9 @@ class NetworkFaultsHandlerTest {
     NetworkFaultsResponse set = handle(true, replace(SLOW_FROM_3, CUT_TO_2));
     assertThat(set.getBrokerId()).isEqualTo(1);
     assertThat(set.getFaultsList()).containsExactly(CUT_TO_2, SLOW_FROM_3);
-    assertThat(faults.inForce())
-        .containsEntry(2, new Link(Flow.CUT, Flow.SOUND))
-        .containsEntry(3, new Link(Flow.SOUND, new Flow(false, 50, 5, 1.5)))
+    assertThat(faults.active())
+        .containsEntry(2, new Link(Flow.BLOCKED, Flow.HEALTHY))
+        .containsEntry(3, new Link(Flow.HEALTHY, new Flow(false, 50, 5, 1.5)))
         .hasSize(2);
 
     assertThat(handle(true, NetworkFaultsRequest.getDefaultInstance()).getFaultsList())
@@ -79,7 +79,7 @@ class NetworkFaultsHandlerTest {
 
     assertThat(handle(true, replace(CUT_TO_2)).getFaultsList()).containsExactly(CUT_TO_2);
     assertThat(handle(true, replace()).getFaultsList()).isEmpty();
-    assertThat(faults.inForce()).isEmpty();
+    assertThat(faults.active()).isEmpty();
   }
 
   @Test
@@ -90,7 +90,7 @@ class NetworkFaultsHandlerTest {
         }) {
       assertRefused(false, request, ErrorCode.REJECTED, "faults.allowed=true");
     }
-    assertThat(faults.inForce()).isEmpty();
+    assertThat(faults.active()).isEmpty();
   }
 
   @Test
@@ -131,7 +131,7 @@ class NetworkFaultsHandlerTest {
         NetworkFaultsRequest.newBuilder().setActionValue(7).build(),
         ErrorCode.MALFORMED_REQUEST,
         "action 7 is not known here");
-    assertThat(faults.inForce()).containsOnlyKeys(2);
+    assertThat(faults.active()).containsOnlyKeys(2);
   }
 
   private void assertRefused(

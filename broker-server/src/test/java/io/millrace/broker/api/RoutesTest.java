@@ -5,12 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.Balancer;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.LeaderMover;
-import io.millrace.broker.cluster.LocalBroker;
 import io.millrace.broker.cluster.ProducerIds;
-import io.millrace.broker.cluster.Uuids;
+import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
+import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.DeleteTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
@@ -19,9 +17,11 @@ import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicasRemoved;
 import io.millrace.broker.cluster.message.ReplicasStarted;
+import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.raft.transport.PeerRequests;
+import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
@@ -297,14 +297,14 @@ class RoutesTest {
 
   @Test
   void aTransferIsBegunOrRefusedWithTheReason() {
-    List<Balancer.Move> moves = new ArrayList<>();
+    List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
     LeaderMover mover =
         move -> {
           moves.add(move);
           return CompletableFuture.completedFuture(
               moves.size() == 1
-                  ? new LeaderMover.Answer(true, "")
-                  : new LeaderMover.Answer(false, "not in sync"));
+                  ? new LeaderMover.Result(true, "")
+                  : new LeaderMover.Result(false, "not in sync"));
         };
     TransferLeaderHandler handler = new TransferLeaderHandler(1, mover, errors);
     TransferLeaderRequest request =
@@ -314,7 +314,8 @@ class RoutesTest {
             .setToBroker(3)
             .build();
     handle(handler, request);
-    assertThat(moves).containsExactly(new Balancer.Move(new LeaderDirectory.Key(TOPIC, 4), 1, 3));
+    assertThat(moves)
+        .containsExactly(new LeaderBalancePlanner.Move(new LeaderDirectory.Key(TOPIC, 4), 1, 3));
     assertThat(responder.header).isEqualTo(TransferLeaderResponse.getDefaultInstance());
     responder.header = null;
     handle(handler, request);
@@ -331,7 +332,7 @@ class RoutesTest {
   @Test
   void raftMessagesGoOnWithTheBrokerOfTheConnection() throws Exception {
     connection.acceptPeer(2, io.millrace.protocol.message.PeerChannel.PEER_DATA);
-    try (PeerRequests requests = new PeerRequests(1, broker -> {}, null, null)) {
+    try (RaftTransport requests = new RaftTransport(1, broker -> {}, null, null)) {
       handle(
           new RaftHandler(requests),
           RaftHeader.newBuilder().setType(2).setGroup("nowhere").build(),

@@ -3,32 +3,37 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.AssignedReplica;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionAssignment;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
 import java.util.UUID;
 
 /** Complete commands, as a leader proposes them. */
-final class Commands {
+public final class Commands {
 
   private Commands() {}
 
-  static MetadataCommand register(int id) {
+  public static MetadataCommand register(int id) {
     return register(id, FakeCluster.incarnation(id));
   }
 
-  static MetadataCommand register(int id, UUID incarnation) {
+  public static MetadataCommand register(int id, UUID incarnation) {
     return MetadataCommands.registerBroker(
         new BrokerEntry(id, incarnation, "host" + id, 9000 + id, "1", 1));
   }
 
   /** Each list holds the brokers of one partition. */
   @SafeVarargs
-  static MetadataCommand create(String name, UUID id, List<Integer>... partitions) {
+  public static MetadataCommand create(String name, UUID id, List<Integer>... partitions) {
     return create(name, id, List.of(partitions));
   }
 
-  static MetadataCommand create(String name, UUID id, List<List<Integer>> partitions) {
+  public static MetadataCommand create(String name, UUID id, List<List<Integer>> partitions) {
     TopicSettings settings =
         TopicSettingsRules.withDefaults(
             TopicSettings.newBuilder()
@@ -51,20 +56,20 @@ final class Commands {
     return command.toBuilder().setCreateTopic(create).build();
   }
 
-  static MetadataCommand delete(String name, UUID id) {
+  public static MetadataCommand delete(String name, UUID id) {
     return MetadataCommands.deleteTopic(name, Uuids.toBytes(id));
   }
 
-  static MetadataCommand alter(String name, UUID id, TopicChanges changes) {
+  public static MetadataCommand alter(String name, UUID id, TopicChanges changes) {
     return MetadataCommands.alterTopic(name, Uuids.toBytes(id), changes);
   }
 
-  static MetadataCommand started(int broker, ReplicaId... replicas) {
+  public static MetadataCommand started(int broker, ReplicaId... replicas) {
     return MetadataCommands.replicasStarted(
         broker, FakeCluster.incarnation(broker), List.of(replicas));
   }
 
-  static MetadataCommand removed(int broker, ReplicaId... replicas) {
+  public static MetadataCommand removed(int broker, ReplicaId... replicas) {
     return MetadataCommands.replicasRemoved(
         broker, FakeCluster.incarnation(broker), List.of(replicas));
   }

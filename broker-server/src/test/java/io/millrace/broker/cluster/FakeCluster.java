@@ -2,6 +2,11 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -22,7 +27,7 @@ import java.util.concurrent.CompletableFuture;
  * brokers lag, cuts forwarding. Everything runs on the test's thread through a {@link
  * ManualScheduler}.
  */
-final class FakeCluster {
+public final class FakeCluster {
 
   static final String CLUSTER_ID = "test-cluster";
 
@@ -36,12 +41,12 @@ final class FakeCluster {
     SILENT
   }
 
-  final ManualScheduler scheduler = new ManualScheduler();
-  final TreeMap<Integer, Node> nodes = new TreeMap<>();
-  final Set<Integer> unreachable = new HashSet<>();
+  public final ManualScheduler scheduler = new ManualScheduler();
+  public final TreeMap<Integer, Node> nodes = new TreeMap<>();
+  public final Set<Integer> unreachable = new HashSet<>();
   final Set<Integer> seemDown = new HashSet<>();
   Link link = Link.UP;
-  boolean holdCommits;
+  public boolean holdCommits;
   boolean quorumContact = true;
   int forwards;
   private final List<Entry> log = new ArrayList<>();
@@ -52,11 +57,11 @@ final class FakeCluster {
 
   private record Entry(long term, ByteBuffer batch, int proposer, ProposalCallback callback) {}
 
-  final class Node implements RaftGroup {
-    final LocalBroker self;
-    final MetadataGroup group = new MetadataGroup();
-    final LeaderDirectory leaders;
-    final ClusterMetadata metadata;
+  public final class Node implements RaftGroup {
+    public final LocalBroker self;
+    public final MetadataGroup group = new MetadataGroup();
+    public final LeaderDirectory leaders;
+    public final ClusterMetadata metadata;
     boolean lagging;
     int applied;
 
@@ -154,14 +159,14 @@ final class FakeCluster {
     }
   }
 
-  FakeCluster(int brokers) {
+  public FakeCluster(int brokers) {
     for (int id = 1; id <= brokers; id++) {
       nodes.put(id, new Node(id));
     }
   }
 
   /** With a leader and all brokers registered. */
-  static FakeCluster started(int brokers) {
+  public static FakeCluster started(int brokers) {
     FakeCluster cluster = new FakeCluster(brokers);
     cluster.elect(1);
     for (Node node : cluster.nodes.values()) {
@@ -170,11 +175,11 @@ final class FakeCluster {
     return cluster;
   }
 
-  static UUID incarnation(int broker) {
+  public static UUID incarnation(int broker) {
     return new UUID(1, broker);
   }
 
-  Node node(int id) {
+  public Node node(int id) {
     return nodes.get(id);
   }
 
@@ -188,7 +193,7 @@ final class FakeCluster {
   }
 
   /** 0 = nobody leads. What is not committed stays in the log and is decided by the next commit. */
-  void elect(int id) {
+  public void elect(int id) {
     if (leader != 0) {
       Node old = node(leader);
       leader = 0;
@@ -204,7 +209,7 @@ final class FakeCluster {
   }
 
   /** Proposals that are not committed fail; either they are cut from the log or stay in it. */
-  void failProposals(boolean cut) {
+  public void failProposals(boolean cut) {
     List<Entry> open = new ArrayList<>(log.subList(committed, log.size()));
     for (int i = 0; i < open.size(); i++) {
       Entry entry = open.get(i);
@@ -235,7 +240,7 @@ final class FakeCluster {
   }
 
   /** Turns the clock until the future is complete. */
-  <T> T join(CompletableFuture<T> future) {
+  public <T> T join(CompletableFuture<T> future) {
     for (int i = 0; i < 100_000 && !future.isDone(); i++) {
       scheduler.advance(1);
     }
@@ -252,7 +257,7 @@ final class FakeCluster {
     }
   }
 
-  void lead(TopicEntry topic, int partition, int broker, long term) {
+  public void lead(TopicEntry topic, int partition, int broker, long term) {
     node(broker).leaders.localStarted(topic.id(), partition, term);
     nodes.values().forEach(node -> node.leaders.announced(node(broker).leaders.localLeaders()));
   }

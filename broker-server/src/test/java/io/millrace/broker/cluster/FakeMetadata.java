@@ -2,6 +2,8 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
@@ -16,7 +18,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** A committed metadata log, and one broker's copy of the state that may lag behind it. */
-class FakeMetadata implements MetadataService {
+public class FakeMetadata implements MetadataService {
 
   private final List<MetadataState> states = new ArrayList<>(List.of(MetadataState.EMPTY));
   private int view;
@@ -26,11 +28,11 @@ class FakeMetadata implements MetadataService {
   final List<MetadataCommand> submitted = new ArrayList<>();
 
   /** The newest committed state. */
-  MetadataState truth() {
+  public MetadataState truth() {
     return states.get(states.size() - 1);
   }
 
-  MetadataResult commit(MetadataCommand command) {
+  public MetadataResult commit(MetadataCommand command) {
     MetadataState.Step step = truth().apply(states.size(), command);
     states.add(step.state());
     if (!lagging) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -157,7 +158,7 @@ final class FakeReplicas implements LocalReplicas {
   }
 
   @Override
-  public void stopAndSetAside(ReplicaId id) {
+  public void stopAndQuarantine(ReplicaId id) {
     point();
     running.remove(id);
     marks.remove(id);

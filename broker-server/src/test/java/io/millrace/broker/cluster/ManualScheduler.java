@@ -1,10 +1,11 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.common.Scheduler;
 import java.util.Comparator;
 import java.util.PriorityQueue;
 
 /** A clock that only moves when a test says so; due tasks run on the test's thread, in order. */
-final class ManualScheduler implements Scheduler {
+public final class ManualScheduler implements Scheduler {
 
   private record Task(long at, long order, Runnable action) {}
 
@@ -25,7 +26,7 @@ final class ManualScheduler implements Scheduler {
     return () -> tasks.remove(scheduled);
   }
 
-  void advance(long millis) {
+  public void advance(long millis) {
     long end = now + millis;
     while (!tasks.isEmpty() && tasks.peek().at() <= end) {
       Task task = tasks.remove();

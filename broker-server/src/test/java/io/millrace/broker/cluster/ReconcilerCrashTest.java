@@ -2,6 +2,8 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.datadir.LocalBroker;
 import java.util.List;
 import java.util.TreeSet;
 import java.util.UUID;

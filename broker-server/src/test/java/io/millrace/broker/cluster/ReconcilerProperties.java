@@ -2,6 +2,9 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.datadir.LocalBroker;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;

@@ -2,6 +2,14 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -62,7 +70,7 @@ class ReconcilerTest {
     assertThat(replicas.directory(REPLICA)).isEqualTo(LocalReplicas.DirectoryState.PRESENT);
     assertThat(started()).isTrue();
     assertThat(replicas.running()).isEmpty();
-    assertThat(pass()).isEqualTo(Reconciler.SLOW_MILLIS);
+    assertThat(pass()).isEqualTo(Reconciler.IDLE_MILLIS);
     assertThat(replicas.running()).containsExactly(REPLICA);
     pass();
     assertThat(replicas.starts).isEqualTo(1);
@@ -73,16 +81,16 @@ class ReconcilerTest {
   @Test
   void aStateCountsAsPassedAtTheEndOfItsPass() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
-    assertThat(reconciler.lastPassed().index()).isZero();
+    assertThat(reconciler.lastReconciled().index()).isZero();
     long before = metadata.truth().index();
     pass();
-    assertThat(reconciler.lastPassed().index()).isEqualTo(before);
+    assertThat(reconciler.lastReconciled().index()).isEqualTo(before);
     pass();
-    assertThat(reconciler.lastPassed().index()).isEqualTo(metadata.truth().index());
+    assertThat(reconciler.lastReconciled().index()).isEqualTo(metadata.truth().index());
     metadata.commit(Commands.create("more", new UUID(8, 8), List.of(1, 2, 3)));
     reconciler.stop();
     pass();
-    assertThat(reconciler.lastPassed().index()).isLessThan(metadata.truth().index());
+    assertThat(reconciler.lastReconciled().index()).isLessThan(metadata.truth().index());
   }
 
   @Test
@@ -198,11 +206,11 @@ class ReconcilerTest {
     metadata.lagging = false;
 
     PartitionEntry partition = metadata.truth().topic(ORDERS).partition(0);
-    assertThat(partition.wanted()).extracting(ReplicaEntry::broker).containsExactly(1, 2, 3);
+    assertThat(partition.voters()).extracting(ReplicaEntry::broker).containsExactly(1, 2, 3);
     assertThat(partition.onBroker(2).idx()).isEqualTo(1);
     assertThat(partition.leaving())
         .containsExactly(
-            new ReplicaEntry(2, ReplicaEntry.NO_DIRECTORY, 0, true, ReplicaEntry.Place.LEAVING));
+            new ReplicaEntry(2, ReplicaEntry.NO_DIRECTORY, 0, true, ReplicaEntry.Role.LEAVING));
     pass();
     pass();
     ReplicaId successor = new ReplicaId(ORDERS, 0, 1);
@@ -389,7 +397,8 @@ class ReconcilerTest {
     pass();
     pass();
     metadata.commit(
-        MetadataCommands.lossAccepted(new GroupKey(ORDERS, 0), new MemberName(1, 0), 3, 0, "lost"));
+        MetadataCommands.lossAccepted(
+            new RaftGroupId(ORDERS, 0), new RaftMember(1, 0), 3, 0, "lost"));
     metadata.commit(Commands.delete("orders", ORDERS));
     pass();
     assertThat(replicas.running()).isEmpty();
@@ -472,11 +481,11 @@ class ReconcilerTest {
 
   private void retarget(List<Integer> brokers) {
     metadata.commit(
-        MetadataCommands.setTargets(metadata.truth(), Map.of(new GroupKey(ORDERS, 0), brokers)));
+        MetadataCommands.setTargets(metadata.truth(), Map.of(new RaftGroupId(ORDERS, 0), brokers)));
   }
 
   private void leaderReportsWhoLeft(long term) {
-    GroupKey key = new GroupKey(ORDERS, 0);
+    RaftGroupId key = new RaftGroupId(ORDERS, 0);
     metadata.commit(MetadataCommands.claimChanges(1, Map.of(key, term)));
     metadata.commit(
         MetadataCommands.replicasLeft(1, key, term, metadata.truth().group(key).leaving()));
@@ -544,7 +553,8 @@ class ReconcilerTest {
     pass();
     pass();
     metadata.commit(
-        MetadataCommands.lossAccepted(new GroupKey(ORDERS, 0), new MemberName(1, 0), 3, 0, "lost"));
+        MetadataCommands.lossAccepted(
+            new RaftGroupId(ORDERS, 0), new RaftMember(1, 0), 3, 0, "lost"));
     pass();
     pass();
     pass();
@@ -566,7 +576,8 @@ class ReconcilerTest {
     pass();
     pass();
     metadata.commit(
-        MetadataCommands.lossAccepted(new GroupKey(ORDERS, 0), new MemberName(1, 0), 3, 0, "lost"));
+        MetadataCommands.lossAccepted(
+            new RaftGroupId(ORDERS, 0), new RaftMember(1, 0), 3, 0, "lost"));
     for (int i = 0; i < 5; i++) {
       pass();
     }

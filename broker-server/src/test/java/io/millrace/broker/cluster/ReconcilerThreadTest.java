@@ -5,6 +5,10 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.ThreadScheduler;
+import io.millrace.broker.datadir.LocalBroker;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -44,7 +48,7 @@ class ReconcilerThreadTest {
       // The first pass creates and reports; the second, which starts, comes by this wake-up long
       // before the slow timer.
       await()
-          .atMost(Duration.ofMillis(Reconciler.SLOW_MILLIS / 2))
+          .atMost(Duration.ofMillis(Reconciler.IDLE_MILLIS / 2))
           .until(
               () -> {
                 group.leaderChanged(1, 1);

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.config.BrokerConfig.Effective;
 import io.millrace.broker.config.BrokerConfig.Origin;
 import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.transport.PeerTlsFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

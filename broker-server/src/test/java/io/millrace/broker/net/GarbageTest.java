@@ -3,7 +3,7 @@ package io.millrace.broker.net;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.api.Routes;
-import io.millrace.broker.raft.transport.NetworkFaults;
+import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.netty.buffer.ByteBuf;

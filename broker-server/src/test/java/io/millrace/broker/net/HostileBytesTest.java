@@ -11,12 +11,12 @@ import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.RaftHandler;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Routes;
-import io.millrace.broker.cluster.LocalBroker;
-import io.millrace.broker.raft.transport.ClusterSecret;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.PeerCredentials;
-import io.millrace.broker.raft.transport.PeerRequests;
-import io.millrace.broker.raft.transport.PeerTranscript;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.raft.transport.RaftTransport;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
@@ -62,7 +62,7 @@ class HostileBytesTest {
 
   private final NetworkCounters counters = new NetworkCounters();
   private final CountingAllocator allocator = new CountingAllocator();
-  private final PeerRequests raft = new PeerRequests(1, broker -> {}, null, null);
+  private final RaftTransport raft = new RaftTransport(1, broker -> {}, null, null);
   private final AtomicInteger raftMessages = new AtomicInteger();
   private final AtomicInteger peerCalls = new AtomicInteger();
   private final AtomicInteger authenticated = new AtomicInteger();

@@ -13,14 +13,14 @@ import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
-import io.millrace.broker.cluster.LocalBroker;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.TestSlices;
-import io.millrace.broker.raft.transport.ClusterSecret;
-import io.millrace.broker.raft.transport.NetworkFaults;
-import io.millrace.broker.raft.transport.NetworkFaults.Flow;
-import io.millrace.broker.raft.transport.PeerCredentials;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.NetworkFaults.Flow;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.PeerCredentials;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
@@ -866,7 +866,7 @@ class NettyServerTest {
     start(config());
     try (RawClient broker = new RawClient(address)) {
       broker.peerHello("shop", 2, SECRET);
-      faults.set(2, new NetworkFaults.Link(Flow.CUT, Flow.SOUND));
+      faults.set(2, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
       broker.send(ApiKind.RAFT, 2, RaftHeader.getDefaultInstance());
       await().until(() -> counters.requestCount(ApiKind.RAFT) == 1);
       await().until(() -> gauge("net.unanswered") == 0);

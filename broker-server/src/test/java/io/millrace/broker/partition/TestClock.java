@@ -1,6 +1,6 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.raft.transport.ClusterClock;
+import io.millrace.broker.peer.ClusterClock;
 
 /** A clock that the test sets. */
 final class TestClock {

@@ -16,6 +16,7 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.transport.PeerIds;
 import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.util.List;

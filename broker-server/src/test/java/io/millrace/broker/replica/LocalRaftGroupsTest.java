@@ -3,8 +3,8 @@ package io.millrace.broker.replica;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.api.SoloRaft;
-import io.millrace.broker.cluster.GroupKey;
 import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -18,7 +18,7 @@ import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionSettings;
-import io.millrace.broker.raft.transport.ClusterClock;
+import io.millrace.broker.peer.ClusterClock;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.UUID;
@@ -70,7 +70,7 @@ class LocalRaftGroupsTest {
                 LogListener.NONE);
         SoloRaft raft = new SoloRaft(log)) {
       raft.lead(machines.create(raft, log));
-      groups.nudge(new GroupKey(ID.topicId(), ID.partition()));
+      groups.appendNoOp(new RaftGroupId(ID.topicId(), ID.partition()));
       await().until(() -> log.lastIndex() > 0);
     }
   }

@@ -1,8 +1,8 @@
 package io.millrace.tools.local;
 
 import io.millrace.broker.BrokerMain;
-import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
@@ -135,7 +135,7 @@ public final class BrokerCommand implements Runnable {
         throw new CommandException(
             "--join needs the secret of the cluster: copy cluster.secret.file from another broker");
       }
-      boolean newSecret = secret != null && ClusterSecretFile.makeIfMissing(secret);
+      boolean newSecret = secret != null && ClusterSecretFile.createIfMissing(secret);
       BrokerFormat.format(data, id, brokerId, join ? List.of() : voters);
       var fields = new LinkedHashMap<String, Object>();
       fields.put("clusterId", id);

@@ -1,10 +1,10 @@
 package io.millrace.tools.local;
 
-import io.millrace.broker.ClusterSecretFile;
 import io.millrace.broker.DirectoryLock;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
@@ -92,7 +92,7 @@ final class BrokerStarter {
         }
       }
     }
-    ClusterSecretFile.makeIfMissing(secret);
+    ClusterSecretFile.createIfMissing(secret);
   }
 
   private void prepare(ClusterFile.Member member) throws IOException {

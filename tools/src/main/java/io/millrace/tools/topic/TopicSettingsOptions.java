@@ -1,6 +1,6 @@
 package io.millrace.tools.topic;
 
-import io.millrace.broker.cluster.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;

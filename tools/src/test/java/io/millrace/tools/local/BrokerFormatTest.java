@@ -3,7 +3,7 @@ package io.millrace.tools.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.ClusterSecretFile;
+import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
@@ -52,7 +52,7 @@ class BrokerFormatTest {
   @Test
   void takesTheSecretThatIsThere() throws IOException {
     Path secret = directory.resolve("secret");
-    ClusterSecretFile.makeIfMissing(secret);
+    ClusterSecretFile.createIfMissing(secret);
     String text = Files.readString(secret);
 
     TestTerminal.Finished formatted =

@@ -3,6 +3,7 @@ package io.millrace.broker.raft.transport;
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.option.NodeOptions;
+import io.millrace.broker.peer.PeerNetwork;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 

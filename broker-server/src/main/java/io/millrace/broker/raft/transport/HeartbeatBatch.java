@@ -26,10 +26,10 @@ import java.util.List;
  * n       the message: an AppendEntriesRequest; or an AppendEntriesResponse or ErrorResponse
  * </pre>
  */
-final class HeartbeatBatch {
+public final class HeartbeatBatch {
 
   static final int REQUESTS = 4;
-  static final int ANSWERS = 104;
+  public static final int ANSWERS = 104;
 
   /** Of one frame. An item has about 150 bytes. */
   static final int MAX_ITEMS = 512;
@@ -97,7 +97,7 @@ final class HeartbeatBatch {
    *
    * @throws InvalidProtocolBufferException also for too many items
    */
-  static List<Item> decode(ByteBuf payload) throws InvalidProtocolBufferException {
+  public static List<Item> decode(ByteBuf payload) throws InvalidProtocolBufferException {
     List<Item> items = new ArrayList<>();
     try {
       CodedInputStream in =

@@ -43,10 +43,10 @@ final class HeartbeatReceiver {
   private final Function<String, GroupInbox> inboxes;
   private final Executor pool;
   private final Timer timer;
-  private final LateAnswers late;
+  private final LateResponses late;
 
   HeartbeatReceiver(
-      Function<String, GroupInbox> inboxes, Executor pool, Timer timer, LateAnswers late) {
+      Function<String, GroupInbox> inboxes, Executor pool, Timer timer, LateResponses late) {
     this.inboxes = inboxes;
     this.pool = pool;
     this.timer = timer;
@@ -59,7 +59,7 @@ final class HeartbeatReceiver {
    * @param sender broker id that the connection was authenticated as
    * @return number of heartbeats in it
    */
-  int handle(int sender, ByteBuf payload, PeerRequests.Responder responder)
+  int handle(int sender, ByteBuf payload, RaftTransport.Responder responder)
       throws InvalidProtocolBufferException {
     List<HeartbeatBatch.Item> items = HeartbeatBatch.decode(payload);
     Answers answers = new Answers(sender, items.size(), responder);
@@ -95,7 +95,7 @@ final class HeartbeatReceiver {
     AppendEntriesRequest request = (AppendEntriesRequest) item.message();
     GroupInbox inbox = inboxes.apply(request.getGroupId());
     if (inbox == null) {
-      once.accept(PeerRequests.notHere(request.getGroupId()));
+      once.accept(RaftTransport.notHere(request.getGroupId()));
       return null;
     }
     return inbox.add(() -> handle(inbox.handler(), sender, request, once));
@@ -141,13 +141,13 @@ final class HeartbeatReceiver {
   /** The answers to one frame. */
   private final class Answers {
     private final int sender;
-    private final PeerRequests.Responder responder;
+    private final RaftTransport.Responder responder;
     private int missing; // guarded by this
     private List<HeartbeatBatch.Item> ready; // guarded by this
     private boolean responded; // guarded by this
     private Timeout window; // guarded by this
 
-    Answers(int sender, int missing, PeerRequests.Responder responder) {
+    Answers(int sender, int missing, RaftTransport.Responder responder) {
       this.sender = sender;
       this.missing = missing;
       this.responder = responder;

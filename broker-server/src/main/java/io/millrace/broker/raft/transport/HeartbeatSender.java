@@ -8,6 +8,8 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.broker.raft.threads.TickTimer;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.MalformedFrameException;
@@ -40,19 +42,20 @@ import java.util.concurrent.atomic.AtomicLong;
  * <p>Threads: any; nothing blocks. Callbacks run on their own executors, those of a frame that
  * share one in a row.
  */
-final class HeartbeatSender {
+public final class HeartbeatSender {
 
   static final int WINDOW_MILLIS = 5;
 
   /** Sends one frame; a {@link PeerNetwork} with the control connection to one broker. */
-  interface Link {
+  public interface Link {
     void request(
         RaftHeader header, ByteBuf payload, long timeoutMillis, PeerNetwork.ResponseHandler handler)
         throws PeerRequestException;
   }
 
   /** Of a frame of heartbeats. One without any is answered at once. */
-  static final RaftHeader HEADER = RaftHeader.newBuilder().setType(HeartbeatBatch.REQUESTS).build();
+  public static final RaftHeader HEADER =
+      RaftHeader.newBuilder().setType(HeartbeatBatch.REQUESTS).build();
 
   private record Pending(
       long number,
@@ -68,13 +71,13 @@ final class HeartbeatSender {
   private List<Pending> waiting = new ArrayList<>(); // guarded by this
   private boolean closed; // guarded by this
 
-  HeartbeatSender(Link link, ScheduledExecutorService clock) {
+  public HeartbeatSender(Link link, ScheduledExecutorService clock) {
     this.link = link;
     this.clock = clock;
   }
 
   /** Takes a heartbeat over; its callback is always called, later. */
-  void send(AppendEntriesRequest request, InvokeCallback callback, long timeoutMillis) {
+  public void send(AppendEntriesRequest request, InvokeCallback callback, long timeoutMillis) {
     Pending heartbeat =
         new Pending(
             numbers.incrementAndGet(),
@@ -153,7 +156,7 @@ final class HeartbeatSender {
   }
 
   /** Takes answers that came in a frame of their own. */
-  void answered(List<HeartbeatBatch.Item> answers) {
+  public void answered(List<HeartbeatBatch.Item> answers) {
     Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
     for (HeartbeatBatch.Item answer : answers) {
       Pending heartbeat = unanswered.remove(answer.number());
@@ -225,7 +228,7 @@ final class HeartbeatSender {
   }
 
   /** Ends what waits; what was sent ends with its connection. */
-  void close() {
+  public void close() {
     List<Pending> left;
     synchronized (this) {
       closed = true;

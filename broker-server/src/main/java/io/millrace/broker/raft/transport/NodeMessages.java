@@ -15,7 +15,6 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
 import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.raft.PeerIds;
 import java.util.function.Consumer;
 
 /**

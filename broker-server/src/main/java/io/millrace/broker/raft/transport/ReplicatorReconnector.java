@@ -5,7 +5,6 @@ import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.ForgottenReplicators;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcUtils;
-import io.millrace.broker.raft.PeerIds;
 import java.util.Collection;
 import java.util.function.IntConsumer;
 import java.util.function.Supplier;

@@ -7,7 +7,7 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.option.RaftMetaStorageOptions;
 import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.raft.PeerIds;
+import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;

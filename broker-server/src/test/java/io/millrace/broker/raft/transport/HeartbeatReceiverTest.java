@@ -40,8 +40,8 @@ class HeartbeatReceiverTest {
       Collections.synchronizedList(new ArrayList<>());
   private final List<Map<Long, Message>> late = Collections.synchronizedList(new ArrayList<>());
   private final List<Map<Long, Message>> taken = Collections.synchronizedList(new ArrayList<>());
-  private final LateAnswers lateAnswers =
-      new LateAnswers() {
+  private final LateResponses lateAnswers =
+      new LateResponses() {
         @Override
         public void send(int brokerId, ByteBuf payload) {
           assertThat(brokerId).isEqualTo(LEADER);
@@ -55,7 +55,7 @@ class HeartbeatReceiverTest {
           taken.add(byNumber(payload));
         }
       };
-  private final PeerRequests requests = new PeerRequests(2, heard::add, timer, lateAnswers);
+  private final RaftTransport requests = new RaftTransport(2, heard::add, timer, lateAnswers);
   private final Map<String, List<String>> handled = new ConcurrentHashMap<>();
 
   @AfterEach

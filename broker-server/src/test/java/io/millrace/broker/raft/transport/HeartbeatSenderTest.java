@@ -12,6 +12,8 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.broker.raft.threads.RaftTimers;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;

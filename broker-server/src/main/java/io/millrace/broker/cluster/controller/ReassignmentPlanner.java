@@ -1,0 +1,215 @@
+package io.millrace.broker.cluster.controller;
+
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.IntPredicate;
+
+/**
+ * Plans which brokers shall have the replicas of existing partitions. Pure: the same state gives
+ * the same plan.
+ *
+ * <p>A plan moves as little as it can: off brokers that are being decommissioned, and then from the
+ * broker with most replicas to the one with fewest, until they differ by at most one or no single
+ * move helps. Each move lowers the sum of the squared counts, so a plan ends.
+ */
+public final class ReassignmentPlanner {
+
+  private final MetadataState state;
+  private final IntPredicate up;
+  private final TreeSet<Integer> takers = new TreeSet<>();
+  private final Map<Integer, Integer> replicas = new HashMap<>();
+  private final Map<Integer, Integer> leaders = new HashMap<>();
+  private final TreeMap<RaftGroupId, List<Integer>> targets = new TreeMap<>();
+  private final Set<RaftGroupId> changed = new TreeSet<>();
+
+  /**
+   * @param topics whose partitions may move; empty = all
+   * @param up brokers that are given something first
+   */
+  private ReassignmentPlanner(MetadataState state, Collection<String> topics, IntPredicate up) {
+    this.state = state;
+    this.up = up;
+    state.brokers().stream().filter(b -> !b.draining()).forEach(b -> takers.add(b.id()));
+    for (TopicEntry topic : state.topics()) {
+      for (int p = 0; p < topic.partitions().size(); p++) {
+        List<Integer> brokers = brokersOf(topic.partitions().get(p));
+        brokers.forEach(b -> replicas.merge(b, 1, Integer::sum));
+        leaders.merge(brokers.get(0), 1, Integer::sum);
+        if (topics.isEmpty() || topics.contains(topic.name())) {
+          targets.put(new RaftGroupId(topic.id(), p), new ArrayList<>(brokers));
+        }
+      }
+    }
+  }
+
+  private static List<Integer> brokersOf(PartitionEntry partition) {
+    return partition.voters().stream().map(ReplicaEntry::broker).toList();
+  }
+
+  /**
+   * What has to move so that brokers which are being decommissioned have nothing any more.
+   *
+   * @param most partitions that may begin to change; one that changes already may wait for the very
+   *     broker that goes, so it always gets its new target
+   * @param up brokers that are given something first
+   */
+  static Map<RaftGroupId, List<Integer>> drain(MetadataState state, long most, IntPredicate up) {
+    ReassignmentPlanner planner = new ReassignmentPlanner(state, List.of(), up);
+    planner.offBrokersThatGo(most);
+    return planner.plan();
+  }
+
+  /** What has to move so that all brokers have about as many replicas. */
+  public static Map<RaftGroupId, List<Integer>> even(
+      MetadataState state, Collection<String> topics) {
+    ReassignmentPlanner planner = new ReassignmentPlanner(state, topics, broker -> true);
+    planner.offBrokersThatGo(Long.MAX_VALUE);
+    while (planner.moveOne()) {
+      // Until no move helps.
+    }
+    return planner.plan();
+  }
+
+  /**
+   * The brokers that shall vote in the metadata group, if not those that do: others in the place of
+   * those that go, or fewer, if there are no others.
+   *
+   * @param up brokers that are taken first
+   */
+  static Optional<List<Integer>> metadataVoters(MetadataState state, IntPredicate up) {
+    PartitionEntry group = state.metadataGroup();
+    if (group == null) {
+      return Optional.empty();
+    }
+    List<Integer> present = brokersOf(group);
+    List<Integer> voters = new ArrayList<>(present);
+    voters.removeIf(id -> state.broker(id) != null && state.broker(id).draining());
+    if (voters.size() < present.size()) {
+      // A founder that never came has no directory that a target could name.
+      voters.removeIf(id -> state.broker(id) == null);
+    } else if (group.isChanging()) {
+      return Optional.empty();
+    }
+    state.brokers().stream()
+        .filter(b -> !b.draining() && !present.contains(b.id()))
+        .map(BrokerEntry::id)
+        .sorted(Comparator.comparing(id -> !up.test(id)))
+        .limit(Math.max(3, present.size()) - voters.size())
+        .forEach(voters::add);
+    // One more than an odd number is no help.
+    if (voters.size() % 2 == 0 && !voters.equals(present)) {
+      voters.remove(
+          voters.stream()
+              .filter(id -> !up.test(id))
+              .findFirst()
+              .orElse(voters.get(voters.size() - 1)));
+    }
+    return Set.copyOf(voters).equals(Set.copyOf(present)) ? Optional.empty() : Optional.of(voters);
+  }
+
+  private void offBrokersThatGo(long most) {
+    long begun = 0;
+    for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
+      boolean changes = state.group(target.getKey()).isChanging();
+      if ((changes || begun < most) && offBrokersThatGo(target.getKey()) && !changes) {
+        begun++;
+      }
+    }
+  }
+
+  /** True if anything of the partition moves. */
+  private boolean offBrokersThatGo(RaftGroupId key) {
+    List<Integer> brokers = targets.get(key);
+    boolean moves = false;
+    for (int broker : List.copyOf(brokers)) {
+      Optional<Integer> to = takers.contains(broker) ? Optional.empty() : least(brokers);
+      if (to.isPresent()) {
+        replace(key, brokers.indexOf(broker), to.get());
+        moves = true;
+      }
+    }
+    return moves;
+  }
+
+  /** The taker with fewest replicas, of those that are up, that has none of this partition. */
+  private Optional<Integer> least(List<Integer> brokers) {
+    return takers.stream()
+        .filter(b -> !brokers.contains(b))
+        .min(
+            Comparator.<Integer, Boolean>comparing(b -> !up.test(b))
+                .thenComparing(b -> count(replicas, b))
+                .thenComparing(b -> b));
+  }
+
+  private static int count(Map<Integer, Integer> counts, int broker) {
+    return counts.getOrDefault(broker, 0);
+  }
+
+  private boolean moveOne() {
+    List<Integer> byLoad = new ArrayList<>(takers);
+    byLoad.sort(Comparator.<Integer>comparingInt(b -> count(replicas, b)).thenComparing(b -> b));
+    for (int high = byLoad.size() - 1; high > 0; high--) {
+      for (int low = 0; low < high; low++) {
+        int from = byLoad.get(high);
+        int to = byLoad.get(low);
+        if (count(replicas, from) - count(replicas, to) < 2) {
+          break;
+        }
+        for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
+          List<Integer> brokers = target.getValue();
+          int at = brokers.indexOf(from);
+          // What changes already is left alone until it is done.
+          if (at >= 0 && !brokers.contains(to) && !state.group(target.getKey()).isChanging()) {
+            replace(target.getKey(), at, to);
+            return true;
+          }
+        }
+      }
+    }
+    return false;
+  }
+
+  private void replace(RaftGroupId key, int at, int to) {
+    List<Integer> brokers = targets.get(key);
+    int leaderBefore = brokers.get(0);
+    int from = brokers.set(at, to);
+    replicas.merge(from, -1, Integer::sum);
+    replicas.merge(to, 1, Integer::sum);
+    // The preferred leader is the one of them that is preferred least often.
+    leaders.merge(leaderBefore, -1, Integer::sum);
+    int leader =
+        brokers.stream()
+            .min(Comparator.<Integer>comparingInt(b -> count(leaders, b)).thenComparing(b -> b))
+            .orElseThrow();
+    brokers.remove(Integer.valueOf(leader));
+    brokers.add(0, leader);
+    leaders.merge(leader, 1, Integer::sum);
+    changed.add(key);
+  }
+
+  private Map<RaftGroupId, List<Integer>> plan() {
+    Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
+    changed.forEach(
+        key -> {
+          // The same brokers in another order are no move.
+          if (!new TreeSet<>(targets.get(key)).equals(new TreeSet<>(brokersOf(state.group(key))))) {
+            plan.put(key, List.copyOf(targets.get(key)));
+          }
+        });
+    return plan;
+  }
+}

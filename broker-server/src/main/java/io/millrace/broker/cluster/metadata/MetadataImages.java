@@ -1,0 +1,221 @@
+package io.millrace.broker.cluster.metadata;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.cluster.message.BrokerImage;
+import io.millrace.broker.cluster.message.DeletedTopicImage;
+import io.millrace.broker.cluster.message.LossImage;
+import io.millrace.broker.cluster.message.MetadataImage;
+import io.millrace.broker.cluster.message.PartitionImage;
+import io.millrace.broker.cluster.message.RemainingReplica;
+import io.millrace.broker.cluster.message.ReplicaImage;
+import io.millrace.broker.cluster.message.ReplicaName;
+import io.millrace.broker.cluster.message.ReplicaPlace;
+import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import java.util.List;
+
+/** {@link MetadataState} to and from its image; every list is written in the order of its keys. */
+final class MetadataImages {
+
+  private MetadataImages() {}
+
+  static MetadataImage toImage(MetadataState state) {
+    MetadataImage.Builder image =
+        MetadataImage.newBuilder()
+            .setIndex(state.index())
+            .setSkipped(state.skipped())
+            .setFeatureLevel(state.featureLevel())
+            .setNextProducerId(state.nextProducerId());
+    state.brokers().forEach(broker -> image.addBrokers(toImage(broker)));
+    state.topics().forEach(topic -> image.addTopics(toImage(topic)));
+    state.deleted().forEach(topic -> image.addDeleted(toImage(topic)));
+    state.groups().values().forEach(group -> image.addGroups(group.toImage()));
+    if (state.metadataGroup() != null) {
+      image.setMetadataGroup(toImage(state.metadataGroup()));
+    }
+    state
+        .losses()
+        .forEach(
+            loss ->
+                image.addLosses(
+                    LossImage.newBuilder()
+                        .setIndex(loss.index())
+                        .setGroup(loss.group())
+                        .setText(loss.text())));
+    return image.build();
+  }
+
+  static MetadataState parse(ByteString bytes) {
+    MetadataImage image;
+    try {
+      image = MetadataImage.parseFrom(bytes);
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalArgumentException(
+          "metadata image of " + bytes.size() + " bytes is not readable", e);
+    }
+    MetadataState.Draft draft = new MetadataState.Draft();
+    draft.index = image.getIndex();
+    draft.skipped = image.getSkipped();
+    draft.featureLevel = image.getFeatureLevel();
+    draft.nextProducerId = image.getNextProducerId();
+    image.getBrokersList().forEach(b -> draft.brokers.put(b.getId(), of(b)));
+    image.getTopicsList().forEach(t -> draft.putTopic(of(t)));
+    image
+        .getDeletedList()
+        .forEach(
+            d -> {
+              DeletedTopic topic = of(d);
+              draft.deleted.put(topic.id(), topic);
+            });
+    image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
+    if (image.hasMetadataGroup()) {
+      draft.metadataGroup = of(image.getMetadataGroup());
+    }
+    image
+        .getLossesList()
+        .forEach(l -> draft.losses.add(new AcceptedLoss(l.getIndex(), l.getGroup(), l.getText())));
+    return draft.build();
+  }
+
+  private static BrokerImage toImage(BrokerEntry broker) {
+    return BrokerImage.newBuilder()
+        .setId(broker.id())
+        .setIncarnation(Uuids.toBytes(broker.incarnation()))
+        .setHost(broker.host())
+        .setPort(broker.port())
+        .setVersion(broker.version())
+        .setMaxFeatureLevel(broker.maxFeatureLevel())
+        .setDraining(broker.draining())
+        .build();
+  }
+
+  private static BrokerEntry of(BrokerImage image) {
+    return new BrokerEntry(
+        image.getId(),
+        Uuids.of(image.getIncarnation()),
+        image.getHost(),
+        image.getPort(),
+        image.getVersion(),
+        image.getMaxFeatureLevel(),
+        image.getDraining());
+  }
+
+  private static TopicImage toImage(TopicEntry topic) {
+    TopicImage.Builder image =
+        TopicImage.newBuilder()
+            .setName(topic.name())
+            .setId(Uuids.toBytes(topic.id()))
+            .setSettings(topic.settings())
+            .setCreatedIndex(topic.createdIndex());
+    for (PartitionEntry partition : topic.partitions()) {
+      image.addPartitions(toImage(partition));
+    }
+    return image.build();
+  }
+
+  private static PartitionImage toImage(PartitionEntry partition) {
+    PartitionImage.Builder image = PartitionImage.newBuilder();
+    partition.replicas().forEach(replica -> image.addReplicas(toImage(replica)));
+    if (!partition.initialVoters().equals(brokersOf(partition.replicas()))) {
+      image.addAllFounders(partition.initialVoters());
+    }
+    partition.removed().forEach(replica -> image.addRemoved(toImage(replica)));
+    if (partition.soleSurvivor() != null) {
+      image.setAlone(
+          ReplicaName.newBuilder()
+              .setBroker(partition.soleSurvivor().broker())
+              .setIdx(partition.soleSurvivor().idx()));
+    }
+    return image
+        .setLastIdx(partition.lastIdx())
+        .setChangeTerm(partition.changeTerm())
+        .addAllBefore(partition.previousBrokers())
+        .build();
+  }
+
+  private static PartitionEntry of(PartitionImage image) {
+    List<ReplicaEntry> replicas = replicas(image.getReplicasList());
+    return new PartitionEntry(
+        replicas,
+        image.getFoundersCount() == 0 ? brokersOf(replicas) : image.getFoundersList(),
+        image.getLastIdx(),
+        image.getChangeTerm(),
+        image.getBeforeList(),
+        replicas(image.getRemovedList()),
+        image.hasAlone()
+            ? new RaftMember(image.getAlone().getBroker(), image.getAlone().getIdx())
+            : null);
+  }
+
+  private static List<Integer> brokersOf(List<ReplicaEntry> replicas) {
+    return replicas.stream().map(ReplicaEntry::broker).toList();
+  }
+
+  private static List<ReplicaEntry> replicas(List<ReplicaImage> images) {
+    return images.stream().map(MetadataImages::of).toList();
+  }
+
+  private static TopicEntry of(TopicImage image) {
+    List<PartitionEntry> partitions =
+        image.getPartitionsList().stream().map(MetadataImages::of).toList();
+    return new TopicEntry(
+        image.getName(),
+        Uuids.of(image.getId()),
+        image.getSettings(),
+        partitions,
+        image.getCreatedIndex());
+  }
+
+  private static ReplicaImage toImage(ReplicaEntry replica) {
+    return ReplicaImage.newBuilder()
+        .setBroker(replica.broker())
+        .setIncarnation(Uuids.toBytes(replica.incarnation()))
+        .setIdx(replica.idx())
+        .setStarted(replica.started())
+        .setPlace(
+            switch (replica.role()) {
+              case VOTER -> ReplicaPlace.PLACE_VOTER;
+              case LEAVING -> ReplicaPlace.PLACE_LEAVING;
+              case LEARNER -> ReplicaPlace.PLACE_LEARNER;
+            })
+        .build();
+  }
+
+  private static ReplicaEntry of(ReplicaImage image) {
+    return new ReplicaEntry(
+        image.getBroker(),
+        Uuids.of(image.getIncarnation()),
+        image.getIdx(),
+        image.getStarted(),
+        switch (image.getPlace()) {
+          case PLACE_VOTER -> Role.VOTER;
+          case PLACE_LEAVING -> Role.LEAVING;
+          case PLACE_LEARNER -> Role.LEARNER;
+          case UNRECOGNIZED ->
+              throw new IllegalArgumentException(
+                  "the metadata was written by a newer broker: upgrade this one");
+        });
+  }
+
+  private static DeletedTopicImage toImage(DeletedTopic topic) {
+    DeletedTopicImage.Builder image =
+        DeletedTopicImage.newBuilder().setId(Uuids.toBytes(topic.id())).setName(topic.name());
+    for (DeletedTopic.Remaining remaining : topic.remaining()) {
+      image.addRemaining(
+          RemainingReplica.newBuilder()
+              .setPartition(remaining.partition())
+              .setReplica(toImage(remaining.replica())));
+    }
+    return image.build();
+  }
+
+  private static DeletedTopic of(DeletedTopicImage image) {
+    return new DeletedTopic(
+        Uuids.of(image.getId()),
+        image.getName(),
+        image.getRemainingList().stream()
+            .map(r -> new DeletedTopic.Remaining(r.getPartition(), of(r.getReplica())))
+            .toList());
+  }
+}

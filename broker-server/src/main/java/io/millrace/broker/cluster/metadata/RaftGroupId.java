@@ -1,0 +1,42 @@
+package io.millrace.broker.cluster.metadata;
+
+import com.google.protobuf.ByteString;
+import java.util.UUID;
+
+/** A Raft group: a partition, or the metadata group, which belongs to no topic. */
+public record RaftGroupId(UUID topicId, int partition) implements Comparable<RaftGroupId> {
+
+  public static final RaftGroupId METADATA = new RaftGroupId(new UUID(0, 0), 0);
+
+  /** Null if the id is none; empty = the metadata group. */
+  static RaftGroupId of(ByteString topicId, int partition) {
+    if (topicId.isEmpty()) {
+      return METADATA;
+    }
+    return Uuids.isUuid(topicId) ? new RaftGroupId(Uuids.of(topicId), partition) : null;
+  }
+
+  public boolean isMetadata() {
+    return equals(METADATA);
+  }
+
+  /** Name of the Raft group. */
+  public String groupName() {
+    return isMetadata() ? MetadataGroup.NAME : ReplicaId.groupName(topicId, partition);
+  }
+
+  ByteString topicBytes() {
+    return isMetadata() ? ByteString.EMPTY : Uuids.toBytes(topicId);
+  }
+
+  @Override
+  public int compareTo(RaftGroupId other) {
+    int byTopic = topicId.compareTo(other.topicId);
+    return byTopic != 0 ? byTopic : Integer.compare(partition, other.partition);
+  }
+
+  @Override
+  public String toString() {
+    return groupName();
+  }
+}

@@ -1,0 +1,54 @@
+package io.millrace.broker.raft.transport;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.util.Endpoint;
+
+/**
+ * Converts between broker ids and JRaft peer ids of the form {@code b<brokerId>:0:<idx>}, where
+ * {@code idx} distinguishes successive replicas on one broker.
+ *
+ * <p>JRaft persists peer ids in configuration entries and votes. They contain no network address,
+ * so a broker can change its host or port.
+ */
+public final class PeerIds {
+
+  private static final char PREFIX = 'b';
+
+  private PeerIds() {}
+
+  public static PeerId of(int brokerId, int idx) {
+    return new PeerId(PREFIX + Integer.toString(brokerId), 0, idx);
+  }
+
+  public static PeerId parse(String text) {
+    PeerId peer = new PeerId();
+    if (!peer.parse(text)) {
+      throw new IllegalArgumentException(
+          "'" + text + "' is not a peer id; expected b<broker>:0:<idx>");
+    }
+    brokerOf(peer.getEndpoint());
+    return peer;
+  }
+
+  /** Returns the peer's broker id, or 0 for a null or empty peer. */
+  public static int brokerOf(PeerId peer) {
+    return peer == null || peer.isEmpty() ? 0 : brokerOf(peer.getEndpoint());
+  }
+
+  /**
+   * Returns the broker id in a symbolic endpoint.
+   *
+   * @throws IllegalArgumentException if the endpoint is not of the form {@code b<brokerId>:0}
+   */
+  public static int brokerOf(Endpoint endpoint) {
+    String host = endpoint.getIp();
+    try {
+      if (host.charAt(0) == PREFIX && endpoint.getPort() == 0) {
+        return Integer.parseInt(host, 1, host.length(), 10);
+      }
+    } catch (NumberFormatException e) {
+      throw new IllegalArgumentException("'" + endpoint + "' is not a symbolic broker name", e);
+    }
+    throw new IllegalArgumentException("'" + endpoint + "' is not a symbolic broker name");
+  }
+}

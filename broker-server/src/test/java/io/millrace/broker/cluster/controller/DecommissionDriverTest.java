@@ -1,0 +1,157 @@
+package io.millrace.broker.cluster.controller;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.Commands;
+import io.millrace.broker.cluster.FakeCluster;
+import io.millrace.broker.cluster.FakeMetadata;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+/** Which targets follow from brokers that go, while others are away. */
+class DecommissionDriverTest {
+
+  private static final UUID A = new UUID(7, 1);
+  private static final UUID B = new UUID(7, 2);
+
+  private final FakeMetadata metadata = new FakeMetadata();
+  private final LeaderDirectory leaders = new LeaderDirectory(1);
+  private final Set<Integer> away = new HashSet<>(Set.of(0));
+  private final DecommissionDriver keeper =
+      new DecommissionDriver(new MetadataGroup(), metadata, leaders, id -> !away.contains(id));
+
+  private void commit(io.millrace.broker.cluster.message.MetadataCommand command) {
+    MetadataResult result = metadata.commit(command);
+    assertThat(MetadataResults.isDone(result)).as(result.getErrorText()).isTrue();
+  }
+
+  /** The first ones found the metadata group. */
+  private void brokers(int founders, int all) {
+    for (int id = 1; id <= all; id++) {
+      register(id, founders);
+    }
+  }
+
+  private void register(int id, int founders) {
+    List<Integer> voters = IntStream.rangeClosed(1, founders).boxed().toList();
+    BrokerEntry broker =
+        new BrokerEntry(id, FakeCluster.incarnation(id), "host" + id, 9000 + id, "1", 1);
+    commit(
+        MetadataCommands.registerBroker(broker, id > founders, id > founders ? List.of() : voters));
+  }
+
+  private void topic(String name, UUID id, int partitions, Integer... at) {
+    commit(Commands.create(name, id, Collections.nCopies(partitions, List.of(at))));
+    for (int p = 0; p < partitions; p++) {
+      leaders.localStarted(id, p, 1);
+    }
+  }
+
+  private Map<RaftGroupId, List<Integer>> next() {
+    Map<RaftGroupId, List<Integer>> targets = keeper.targets(metadata.truth());
+    if (!targets.isEmpty()) {
+      commit(MetadataCommands.setTargets(metadata.truth(), targets));
+    }
+    return targets;
+  }
+
+  private List<Integer> voters() {
+    return metadata.truth().metadataGroup().voters().stream().map(ReplicaEntry::broker).toList();
+  }
+
+  @Test
+  void onlySoManyPartitionsChangeAtOnce() {
+    brokers(3, 5);
+    topic("a", A, 2 * DecommissionDriver.AT_ONCE, 1, 2, 3);
+    commit(MetadataCommands.setDraining(3, true));
+    assertThat(next()).hasSize(DecommissionDriver.AT_ONCE + 1).containsKey(RaftGroupId.METADATA);
+    assertThat(next()).isEmpty();
+  }
+
+  @Test
+  void whatWaitsForTheBrokerThatGoesGetsAnotherTarget() {
+    brokers(3, 5);
+    topic("a", A, DecommissionDriver.AT_ONCE + 5, 1, 2, 3);
+    Map<RaftGroupId, List<Integer>> moves = new TreeMap<>();
+    for (int p = 0; p < DecommissionDriver.AT_ONCE + 5; p++) {
+      moves.put(new RaftGroupId(A, p), List.of(1, 2, 4));
+    }
+    commit(MetadataCommands.setTargets(metadata.truth(), moves));
+    away.add(4);
+    commit(MetadataCommands.setDraining(4, true));
+    assertThat(next().keySet()).containsExactlyElementsOf(moves.keySet());
+  }
+
+  @Test
+  void whatIsLostWithItsOnlyBrokerHoldsUpNothing() {
+    brokers(3, 5);
+    topic("a", A, 2 * DecommissionDriver.AT_ONCE, 4);
+    topic("b", B, 1, 1, 2, 4);
+    for (int p = 0; p < 2 * DecommissionDriver.AT_ONCE; p++) {
+      leaders.localStopped(A, p);
+    }
+    away.add(4);
+    commit(MetadataCommands.setDraining(4, true));
+    next();
+    next();
+    assertThat(next()).containsOnlyKeys(new RaftGroupId(B, 0));
+    assertThat(next()).isEmpty();
+  }
+
+  @Test
+  void aBrokerThatIsUpIsChosenFirst() {
+    brokers(3, 5);
+    topic("a", A, 1, 1, 2, 3);
+    away.add(4);
+    commit(MetadataCommands.setDraining(3, true));
+    Map<RaftGroupId, List<Integer>> targets = next();
+    assertThat(targets.get(new RaftGroupId(A, 0))).containsExactlyInAnyOrder(1, 2, 5);
+    assertThat(targets.get(RaftGroupId.METADATA)).containsExactlyInAnyOrder(1, 2, 5);
+  }
+
+  @Test
+  void aFounderThatNeverCameHoldsUpNothing() {
+    for (int id : List.of(1, 2, 4, 5)) {
+      register(id, 3);
+    }
+    topic("a", A, 1, 1, 2, 4);
+    assertThat(next()).isEmpty();
+    commit(MetadataCommands.setDraining(2, true));
+    assertThat(next()).containsOnlyKeys(new RaftGroupId(A, 0), RaftGroupId.METADATA);
+    assertThat(voters()).containsExactlyInAnyOrder(1, 4, 5);
+    register(3, 3);
+    assertThat(next()).isEmpty();
+  }
+
+  @Test
+  void withoutAnyOtherFewerVoteOnTheMetadata() {
+    brokers(5, 5);
+    commit(MetadataCommands.setDraining(4, true));
+    away.add(2);
+    next();
+    assertThat(voters()).containsExactlyInAnyOrder(1, 3, 5);
+    assertThat(next()).isEmpty();
+    commit(MetadataCommands.setDraining(5, true));
+    next();
+    assertThat(voters()).containsExactlyInAnyOrder(1, 2, 3);
+    commit(MetadataCommands.setDraining(3, true));
+    next();
+    assertThat(voters()).containsExactly(1);
+    assertThat(next()).isEmpty();
+  }
+}

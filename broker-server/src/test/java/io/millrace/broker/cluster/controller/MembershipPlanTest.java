@@ -1,0 +1,219 @@
+package io.millrace.broker.cluster.controller;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.FakeCluster;
+import io.millrace.broker.cluster.controller.MembershipPlan.Change;
+import io.millrace.broker.cluster.controller.MembershipPlan.Done;
+import io.millrace.broker.cluster.controller.MembershipPlan.MoveLeader;
+import io.millrace.broker.cluster.controller.MembershipPlan.Report;
+import io.millrace.broker.cluster.controller.MembershipPlan.Situation;
+import io.millrace.broker.cluster.controller.MembershipPlan.Step;
+import io.millrace.broker.cluster.controller.MembershipPlan.Wait;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import org.junit.jupiter.api.Test;
+
+class MembershipPlanTest {
+
+  private static RaftMember m(int broker, int idx) {
+    return new RaftMember(broker, idx);
+  }
+
+  private static ReplicaEntry r(int broker, int idx, Role place) {
+    return new ReplicaEntry(broker, FakeCluster.incarnation(broker), idx, true, place);
+  }
+
+  private static ReplicaEntry voter(int broker, int idx) {
+    return r(broker, idx, Role.VOTER);
+  }
+
+  private static ReplicaEntry leaving(int broker, int idx) {
+    return r(broker, idx, Role.LEAVING);
+  }
+
+  private static ReplicaEntry learner(int broker, int idx) {
+    return r(broker, idx, Role.LEARNER);
+  }
+
+  private static PartitionEntry target(int lastIdx, ReplicaEntry... replicas) {
+    return new PartitionEntry(
+        List.of(replicas), List.of(1, 2, 3), lastIdx, 1, List.of(), List.of(), null);
+  }
+
+  private static Set<RaftMember> set(RaftMember... names) {
+    return new TreeSet<>(Arrays.asList(names));
+  }
+
+  /** All that are named run, and all voters have the configuration. */
+  private static Step next(
+      RaftMember self, Set<RaftMember> voters, PartitionEntry target, RaftMember... running) {
+    Set<RaftMember> all = new TreeSet<>(voters);
+    all.addAll(Arrays.asList(running));
+    return MembershipPlan.next(new Situation(self, true, voters, set(), target, all, all));
+  }
+
+  private static final RaftMember B1 = m(1, 0);
+  private static final RaftMember B2 = m(2, 0);
+  private static final RaftMember B3 = m(3, 0);
+  private static final Set<RaftMember> FOUNDERS = set(B1, B2, B3);
+
+  private static void assertVoters(Step step, RaftMember... voters) {
+    assertThat(step).isInstanceOf(Change.class);
+    assertThat(((Change) step).voters()).containsExactlyInAnyOrder(voters);
+  }
+
+  @Test
+  void aGroupAtItsTargetIsLeftAlone() {
+    assertThat(next(B1, FOUNDERS, target(0, voter(1, 0), voter(2, 0), voter(3, 0))))
+        .isInstanceOf(Done.class);
+  }
+
+  @Test
+  void aFounderThatNeverCameAndShallNotVoteAnyMoreIsNotWaitedFor() {
+    ReplicaEntry never = new ReplicaEntry(3, ReplicaEntry.NO_DIRECTORY, 0, true, Role.LEARNER);
+    PartitionEntry target = target(0, voter(1, 0), voter(2, 0), voter(4, 0), never);
+    assertThat(next(B1, set(B1, B2, m(4, 0)), target)).isInstanceOf(Done.class);
+  }
+
+  @Test
+  void nobodyGoesBeforeTheNewOneIsFilled() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
+    assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
+    assertVoters(next(B1, FOUNDERS, target, m(4, 1)), B1, B2, m(4, 1));
+  }
+
+  @Test
+  void aNewLearnerWaitsForNobodyWhoIsAway() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 1));
+    Set<RaftMember> up = set(B1, B2, m(4, 1));
+    Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
+    assertThat(step).isInstanceOf(Change.class);
+    assertThat(((Change) step).voters()).containsExactlyInAnyOrder(B1, B2, B3);
+    assertThat(((Change) step).learners()).containsExactly(m(4, 1));
+  }
+
+  @Test
+  void whoLeftIsReportedOnce() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
+    Step step = next(B1, set(B1, B2, m(4, 1)), target);
+    assertThat(step).isInstanceOf(Report.class);
+    assertThat(((Report) step).left()).containsExactly(leaving(3, 0));
+  }
+
+  @Test
+  void whoLeftIsNotReportedBeforeAllThatStayKnowIt() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
+    Set<RaftMember> voters = set(B1, B2, m(4, 1));
+    Step step =
+        MembershipPlan.next(
+            new Situation(B1, true, voters, set(), target, voters, set(B1, m(4, 1))));
+    assertThat(step).isEqualTo(new Wait("for [b2:0] to have the present members in its log"));
+  }
+
+  @Test
+  void oneThatStaysAndIsAwayHoldsUpTheNextChange() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
+    Set<RaftMember> up = set(B1, B3, m(4, 1));
+    Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
+    assertThat(step).isInstanceOf(Wait.class);
+  }
+
+  @Test
+  void oneThatGoesMayBeAway() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 1), leaving(3, 0));
+    Set<RaftMember> up = set(B1, B2, m(3, 1));
+    assertVoters(
+        MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up)),
+        B1,
+        B2,
+        m(3, 1));
+  }
+
+  @Test
+  void theReplicaOfTheSameBrokerIsTheOneThatGoes() {
+    PartitionEntry target =
+        target(2, voter(1, 0), voter(3, 1), voter(4, 2), leaving(2, 0), leaving(3, 0));
+    assertVoters(next(B1, FOUNDERS, target, m(3, 1)), B1, B2, m(3, 1));
+  }
+
+  @Test
+  void anUnsettledConfigurationIsWaitedFor() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
+    assertThat(
+            MembershipPlan.next(
+                new Situation(
+                    B1, false, FOUNDERS, set(), target, set(B1, m(4, 1)), set(B1, m(4, 1)))))
+        .isInstanceOf(Wait.class);
+  }
+
+  @Test
+  void aMemberThatTheMetadataDoesNotKnowYetIsNotTakenOut() {
+    PartitionEntry old = target(0, voter(1, 0), voter(2, 0), voter(3, 0));
+    assertThat(next(B1, set(B1, B2, m(4, 1)), old)).isInstanceOf(Wait.class);
+  }
+
+  @Test
+  void aMemberThatTheMetadataKnewAndForgotIsTakenOut() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0));
+    assertVoters(next(B1, set(B1, B2, B3, m(4, 1)), target), B1, B2, B3);
+  }
+
+  @Test
+  void theLeaderHandsOverBeforeItGoes() {
+    PartitionEntry target = target(1, voter(4, 1), voter(2, 0), voter(3, 0), leaving(1, 0));
+    assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
+    assertThat(next(B1, FOUNDERS, target, m(4, 1))).isEqualTo(new MoveLeader(List.of(2, 3)));
+    assertVoters(next(B2, FOUNDERS, target, m(4, 1)), B2, B3, m(4, 1));
+  }
+
+  @Test
+  void aLeaderThatGoesWithAllOthersGoesLast() {
+    PartitionEntry target =
+        target(
+            3, voter(4, 1), voter(5, 2), voter(6, 3), leaving(1, 0), leaving(2, 0), leaving(3, 0));
+    Step first = next(B1, FOUNDERS, target, m(4, 1), m(5, 2), m(6, 3));
+    assertVoters(first, B1, B3, m(4, 1));
+  }
+
+  /** An even number of voters is not avoidable with one, and short. */
+  @Test
+  void aGroupOfOneGrowsBeforeItShrinks() {
+    PartitionEntry target = target(1, voter(2, 1), leaving(1, 0));
+    assertThat(next(B1, set(B1), target)).isInstanceOf(Wait.class);
+    assertVoters(next(B1, set(B1), target, m(2, 1)), B1, m(2, 1));
+    assertThat(next(B1, set(B1, m(2, 1)), target)).isEqualTo(new MoveLeader(List.of(2)));
+    assertVoters(next(m(2, 1), set(B1, m(2, 1)), target), m(2, 1));
+    assertThat(next(m(2, 1), set(m(2, 1)), target)).isInstanceOf(Report.class);
+  }
+
+  @Test
+  void aLearnerBecomesAVoterInTwoSteps() {
+    PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), learner(3, 0));
+    Set<RaftMember> all = set(B1, B2, B3, m(4, 1));
+    Step first =
+        MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(m(4, 1)), target, all, all));
+    assertThat(first).isEqualTo(new Change(new ArrayList<>(FOUNDERS), List.of()));
+    Step second = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, all, all));
+    assertVoters(second, B1, B2, m(4, 1));
+    Step third =
+        MembershipPlan.next(new Situation(B1, true, set(B1, B2, m(4, 1)), set(), target, all, all));
+    assertThat(((Change) third).learners()).containsExactly(B3);
+  }
+
+  @Test
+  void whenFewerAreWantedAllOthersGoAtOnce() {
+    PartitionEntry target =
+        target(0, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 0), learner(5, 0));
+    Set<RaftMember> all = set(B1, B2, B3, m(4, 0), m(5, 0));
+    assertVoters(next(B1, all, target), B1, B2, B3);
+    assertThat(next(m(5, 0), all, target)).isEqualTo(new MoveLeader(List.of(1, 2, 3)));
+  }
+}

@@ -1,0 +1,346 @@
+package io.millrace.broker.cluster.controller;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.Commands;
+import io.millrace.broker.cluster.FakeMetadata;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.common.ErrorCode;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Drivers of all brokers at work on one group: each with a copy of the metadata that lags, leaders
+ * that come and go at any point of a change, deposed leaders that do not know it, commands that set
+ * and take back targets. Never is the directory of a member deleted, never are there fewer voters
+ * than wanted, and once it is quiet the group is at its target.
+ */
+final class MembershipSimulation {
+
+  private static final int BROKERS = 6;
+  private static final int STEPS = 400;
+  private static final RaftGroupId KEY = new RaftGroupId(new UUID(7, 1), 0);
+
+  private final Random random;
+  private final FakeMetadata truth = new FakeMetadata();
+  private final Map<Integer, View> views = new TreeMap<>();
+  private final Map<Integer, MembershipDriver> drivers = new TreeMap<>();
+  private long clock;
+
+  // The group: what is committed, and what each replica has in its log of it.
+  private Set<RaftMember> voters = new TreeSet<>();
+  private long confIndex = 1;
+  private long confTerm = 1;
+  private final Map<RaftMember, Long> held = new HashMap<>();
+  private final Set<RaftMember> running = new TreeSet<>();
+  private final Set<RaftMember> deleted = new TreeSet<>();
+  private long term = 1;
+  private RaftMember leader;
+  // Who believes that it leads, and what it believes.
+  private final Map<Integer, LedRaftGroups.LeaderState> beliefs = new TreeMap<>();
+
+  /**
+   * A change whose new member has caught up without being heard: it goes on when an entry is
+   * appended, or ends with the term.
+   */
+  private record Unheard(Set<RaftMember> voters, CompletableFuture<String> outcome) {}
+
+  private Unheard unheard;
+  private int nudged;
+
+  MembershipSimulation(long seed) {
+    random = new Random(seed);
+  }
+
+  /** One broker's copy of the metadata. */
+  private final class View extends FakeMetadata {
+    private MetadataState seen = MetadataState.EMPTY;
+
+    @Override
+    public MetadataState state() {
+      return seen;
+    }
+
+    @Override
+    public CompletableFuture<MetadataResult> submit(MetadataCommand command, long timeoutMillis) {
+      if (random.nextInt(10) == 0) {
+        return CompletableFuture.completedFuture(
+            MetadataResults.error(ErrorCode.NO_METADATA_LEADER, "not now"));
+      }
+      MetadataResult result = truth.commit(command);
+      return CompletableFuture.completedFuture(
+          random.nextInt(10) == 0
+              ? MetadataResults.error(ErrorCode.OUTCOME_UNKNOWN, "the answer is lost")
+              : result);
+    }
+  }
+
+  private final class Groups implements LedRaftGroups {
+    private final int broker;
+
+    Groups(int broker) {
+      this.broker = broker;
+    }
+
+    @Override
+    public LeaderState leaderState(RaftGroupId key) {
+      return key.equals(KEY) ? beliefs.get(broker) : null;
+    }
+
+    @Override
+    public CompletableFuture<List<MemberState>> queryMembers(
+        RaftGroupId key, Collection<Integer> brokers) {
+      List<MemberState> answers = new ArrayList<>();
+      for (RaftMember name : running) {
+        if (brokers.contains(name.broker()) && random.nextInt(8) != 0) {
+          answers.add(new MemberState(name, true, held.getOrDefault(name, 0L), confTerm));
+        }
+      }
+      return CompletableFuture.completedFuture(answers);
+    }
+
+    @Override
+    public CompletableFuture<String> change(
+        RaftGroupId key, Collection<RaftMember> newVoters, Collection<RaftMember> learners) {
+      LeaderState led = beliefs.get(broker);
+      boolean leads = led != null && led.term() == term && led.self().equals(leader);
+      boolean possible = leads && newVoters.stream().allMatch(running::contains);
+      int fate = random.nextInt(5);
+      if (!possible || fate == 0) {
+        return CompletableFuture.completedFuture("Leader stepped down.");
+      }
+      if (fate == 4 && unheard == null) {
+        unheard = new Unheard(new TreeSet<>(newVoters), new CompletableFuture<>());
+        return unheard.outcome();
+      }
+      commitConfiguration(new TreeSet<>(newVoters));
+      if (fate == 1) {
+        // Committed, and nobody is left to say so.
+        elect();
+        return CompletableFuture.completedFuture("Leader stepped down.");
+      }
+      believe();
+      return CompletableFuture.completedFuture("");
+    }
+
+    @Override
+    public void appendNoOp(RaftGroupId key) {
+      LeaderState led = beliefs.get(broker);
+      if (unheard != null && led != null && led.term() == term && led.self().equals(leader)) {
+        Unheard change = unheard;
+        unheard = null;
+        nudged++;
+        if (change.voters().stream().allMatch(running::contains)) {
+          commitConfiguration(change.voters());
+          believe();
+          change.outcome().complete("");
+        } else {
+          change.outcome().complete("failed to catch up");
+        }
+      }
+    }
+
+    @Override
+    public boolean couldLead(RaftGroupId key, int to) {
+      return true;
+    }
+
+    @Override
+    public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
+      if (beliefs.get(broker) != null && leader != null && leader.broker() == broker) {
+        elect();
+      }
+      return CompletableFuture.completedFuture("");
+    }
+
+    @Override
+    public void forceSingleVoter(RaftGroupId key, RaftMember self) {
+      throw new AssertionError("nobody accepted a loss");
+    }
+
+    @Override
+    public void reportProgress(Map<RaftGroupId, String> progress) {
+      // Nobody looks.
+    }
+  }
+
+  private void commitConfiguration(Set<RaftMember> newVoters) {
+    assertThat(newVoters).as("voters of the next configuration").hasSizeGreaterThanOrEqualTo(3);
+    for (RaftMember voter : newVoters) {
+      assertThat(deleted).as("a member without a directory").doesNotContain(voter);
+    }
+    voters = newVoters;
+    confIndex++;
+    confTerm = term;
+    List<RaftMember> order = new ArrayList<>(newVoters);
+    Collections.shuffle(order, random);
+    int quorum = newVoters.size() / 2 + 1;
+    for (int i = 0; i < order.size(); i++) {
+      if (i < quorum || order.get(i).equals(leader) || random.nextBoolean()) {
+        held.put(order.get(i), confIndex);
+      }
+    }
+  }
+
+  /** Somebody with the newest configuration; the old leader may go on to believe in itself. */
+  private void elect() {
+    List<RaftMember> able =
+        voters.stream()
+            .filter(v -> running.contains(v) && held.getOrDefault(v, 0L) == confIndex)
+            .toList();
+    if (able.isEmpty()) {
+      return;
+    }
+    if (leader != null && random.nextInt(4) == 0) {
+      beliefs.remove(leader.broker());
+    }
+    if (unheard != null) {
+      unheard.outcome().complete("Leader stepped down.");
+      unheard = null;
+    }
+    term++;
+    leader = able.get(random.nextInt(able.size()));
+    // Each leader begins with an entry that holds the configuration.
+    confIndex++;
+    confTerm = term;
+    int quorum = voters.size() / 2 + 1;
+    held.put(leader, confIndex);
+    List<RaftMember> others = new ArrayList<>(able);
+    others.remove(leader);
+    for (int i = 0; i < Math.min(quorum - 1, others.size()); i++) {
+      held.put(others.get(i), confIndex);
+    }
+    believe();
+  }
+
+  private void believe() {
+    beliefs.put(
+        leader.broker(),
+        new LedRaftGroups.LeaderState(
+            leader, term, confIndex, confTerm, true, new TreeSet<>(voters), Set.of()));
+  }
+
+  private void begin() {
+    for (int id = 1; id <= BROKERS; id++) {
+      truth.commit(Commands.register(id));
+      View view = new View();
+      views.put(id, view);
+      drivers.put(id, new MembershipDriver(id, view, new Groups(id), state -> true, () -> clock));
+    }
+    truth.commit(Commands.create("orders", KEY.topicId(), List.of(1, 2, 3)));
+    for (int id = 1; id <= 3; id++) {
+      truth.commit(Commands.started(id, new ReplicaId(KEY.topicId(), 0, 0)));
+      RaftMember name = new RaftMember(id, 0);
+      voters.add(name);
+      running.add(name);
+      held.put(name, 1L);
+    }
+    leader = new RaftMember(1, 0);
+    believe();
+  }
+
+  private void retarget() {
+    List<Integer> brokers = new ArrayList<>();
+    for (int id = 1; id <= BROKERS; id++) {
+      brokers.add(id);
+    }
+    Collections.shuffle(brokers, random);
+    truth.commit(
+        random.nextInt(2) == 0
+            ? MetadataCommands.cancelTargets(List.of())
+            : MetadataCommands.setTargets(truth.truth(), Map.of(KEY, brokers.subList(0, 3))));
+  }
+
+  /** What a broker does with its directories; only with metadata that are known to be fresh. */
+  private void reconcile(int broker) {
+    PartitionEntry target = truth.truth().group(KEY);
+    for (ReplicaEntry removed : target.removed()) {
+      if (removed.broker() == broker) {
+        RaftMember name = RaftMember.of(removed);
+        assertThat(voters).as("a directory is deleted").doesNotContain(name);
+        running.remove(name);
+        deleted.add(name);
+        truth.commit(Commands.removed(broker, new ReplicaId(KEY.topicId(), 0, removed.idx())));
+      }
+    }
+    for (ReplicaEntry replica : truth.truth().group(KEY).replicas()) {
+      if (replica.broker() == broker && !running.contains(RaftMember.of(replica))) {
+        truth.commit(Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.idx())));
+        // Filled: it has the configurations of the leader up to now.
+        running.add(RaftMember.of(replica));
+        held.put(RaftMember.of(replica), confIndex);
+      }
+    }
+  }
+
+  private void step(boolean quiet) throws InterruptedException {
+    clock += 1 + random.nextInt(600);
+    int broker = 1 + random.nextInt(BROKERS);
+    switch (random.nextInt(quiet ? 5 : 8)) {
+      case 0 -> views.get(broker).seen = truth.truth();
+      case 1, 2 -> drivers.get(broker).pass();
+      case 3 -> reconcile(broker);
+      case 4 -> voters.stream().filter(running::contains).forEach(v -> held.put(v, confIndex));
+      case 5 -> elect();
+      case 6 -> {
+        if (random.nextInt(2) == 0) {
+          retarget();
+        }
+      }
+      default -> {
+        // Deposed leaders notice late: what they still do must be harmless.
+        if (random.nextInt(8) == 0) {
+          beliefs.keySet().removeIf(b -> leader == null || b != leader.broker());
+        }
+      }
+    }
+  }
+
+  /** Changes that went on because an entry was appended for them. */
+  int nudged() {
+    return nudged;
+  }
+
+  void run() throws InterruptedException {
+    begin();
+    for (int i = 0; i < STEPS; i++) {
+      step(false);
+    }
+    for (int i = 0; i < 20 * STEPS && !isAtTarget(); i++) {
+      if (i % 50 == 0) {
+        elect();
+        beliefs.keySet().removeIf(b -> b != leader.broker());
+      }
+      step(true);
+    }
+    assertThat(isAtTarget())
+        .as("voters %s, target %s, led by %s", voters, truth.truth().group(KEY), leader)
+        .isTrue();
+  }
+
+  private boolean isAtTarget() {
+    PartitionEntry target = truth.truth().group(KEY);
+    Set<RaftMember> wanted = new TreeSet<>();
+    target.voters().forEach(r -> wanted.add(RaftMember.of(r)));
+    return !target.isChanging() && voters.equals(wanted);
+  }
+}

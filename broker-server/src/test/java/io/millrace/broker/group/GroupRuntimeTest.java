@@ -1,0 +1,254 @@
+package io.millrace.broker.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.Message;
+import io.millrace.broker.cluster.FakeCluster;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.HeartbeatKind;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** When the coordinator's thread wakes, by a clock that tests turn. */
+class GroupRuntimeTest {
+
+  private static final long HOUR_MILLIS = 3_600_000;
+
+  /** The thread of one coordinator: counts what it runs. */
+  private final class Wakes implements Scheduler {
+    int count;
+    int waiting;
+    boolean ended;
+
+    @Override
+    public long nowMillis() {
+      return cluster.scheduler.nowMillis();
+    }
+
+    @Override
+    public Scheduled schedule(long delayMillis, Runnable task) {
+      waiting++;
+      Scheduled scheduled =
+          cluster.scheduler.schedule(
+              delayMillis,
+              () -> {
+                assertThat(ended).as("the thread has ended").isFalse();
+                waiting--;
+                count++;
+                task.run();
+              });
+      return () -> {
+        waiting--;
+        scheduled.cancel();
+      };
+    }
+
+    /** How often it wakes in so much time. */
+    int during(long millis) {
+      int before = count;
+      cluster.scheduler.advance(millis);
+      return count - before;
+    }
+  }
+
+  private final FakeCluster cluster = new FakeCluster(2);
+  private final Wakes one = new Wakes();
+  private final Wakes two = new Wakes();
+  private final GroupRuntime first =
+      new GroupRuntime(1, cluster.node(1).group, one, () -> one.ended = true);
+  private final GroupRuntime second =
+      new GroupRuntime(2, cluster.node(2).group, two, () -> two.ended = true);
+
+  @BeforeEach
+  void start() {
+    first.start();
+    second.start();
+    cluster.elect(1);
+    for (FakeCluster.Node node : cluster.nodes.values()) {
+      int id = node.self.id();
+      cluster.join(
+          node.metadata.submit(
+              MetadataCommands.registerBroker(
+                  new BrokerEntry(
+                      id,
+                      node.self.incarnation(),
+                      "host" + id,
+                      9000,
+                      "1",
+                      MetadataState.GROUPS_FEATURE_LEVEL)),
+              1000));
+    }
+    cluster.join(
+        cluster
+            .node(1)
+            .metadata
+            .submit(MetadataCommands.setFeatureLevel(MetadataState.GROUPS_FEATURE_LEVEL), 1000));
+    cluster.scheduler.advance(1000);
+  }
+
+  private static GroupHeartbeatRequest.Builder beat(String member) {
+    return GroupHeartbeatRequest.newBuilder()
+        .setGroup("billing")
+        .setMember(member)
+        .addTopics("orders")
+        .setSessionTimeoutMillis(6000)
+        .setMaxWaitMillis(2000);
+  }
+
+  private static GroupHeartbeatRequest.Builder join(String member) {
+    return beat(member).setKind(HeartbeatKind.HEARTBEAT_JOIN);
+  }
+
+  /** Exactly one answer, or none yet. */
+  private static AtomicReference<Message> send(
+      GroupRuntime to, GroupHeartbeatRequest.Builder request) {
+    AtomicReference<Message> answer = new AtomicReference<>();
+    to.heartbeat(
+        Heartbeat.of(request.build(), "1.2.3.4"),
+        given -> assertThat(answer.getAndSet(given)).as("first answer").isNull());
+    return answer;
+  }
+
+  /** A member that is in the group, and its heartbeat that waits. */
+  private AtomicReference<Message> joined(String member) {
+    AtomicReference<Message> answer = send(first, join(member));
+    cluster.scheduler.advance(5);
+    long revision = ((GroupHeartbeatResponse) answer.get()).getRevision();
+    AtomicReference<Message> poll = send(first, beat(member).setRevision(revision));
+    cluster.scheduler.advance(1);
+    assertThat(poll.get()).isNull();
+    return poll;
+  }
+
+  private int members() {
+    return cluster.node(2).group.state().groups().get("billing").members().size();
+  }
+
+  private static ErrorCode errorOf(AtomicReference<Message> answer) {
+    return ErrorCode.of(((BareResponse) answer.get()).getContext().getError().getCode());
+  }
+
+  @Test
+  void withoutAnyGroupNothingWakesItButTheMetadata() {
+    assertThat(one.during(HOUR_MILLIS)).isZero();
+    assertThat(two.during(HOUR_MILLIS)).isZero();
+    assertThat(one.waiting + two.waiting).isZero();
+    cluster.elect(2);
+    assertThat(one.during(HOUR_MILLIS)).isEqualTo(1);
+  }
+
+  @Test
+  void aMemberWakesItWhenItsPollAndItsSessionEndAndAnEmptyGroupNotAtAll() {
+    AtomicReference<Message> poll = joined("a");
+    assertThat(one.during(1998)).isZero();
+    assertThat(one.during(1)).isEqualTo(1);
+    assertThat(poll.get()).isInstanceOf(GroupHeartbeatResponse.class);
+    // Silent from now on: its session ends 6 s after its last heartbeat, 4 s from here.
+    assertThat(one.during(3999)).isZero();
+    assertThat(members()).isEqualTo(1);
+    assertThat(one.during(10)).as("the end, the entry, what the entry changed").isBetween(2, 4);
+    assertThat(members()).isZero();
+    assertThat(one.during(HOUR_MILLIS)).isLessThanOrEqualTo(1);
+    assertThat(one.during(HOUR_MILLIS)).isZero();
+    assertThat(one.waiting).isZero();
+    assertThat(two.waiting).isZero();
+  }
+
+  @Test
+  void aHundredPollsThatEndAboutTogetherTakeFewWakes() {
+    List<AtomicReference<Message>> polls = new ArrayList<>();
+    for (int i = 0; i < 100; i++) {
+      GroupHeartbeatRequest.Builder request = join("m").setGroup("group-" + i);
+      AtomicReference<Message> answer = send(first, request);
+      cluster.scheduler.advance(5);
+      long revision = ((GroupHeartbeatResponse) answer.get()).getRevision();
+      polls.add(
+          send(
+              first,
+              request
+                  .setKind(HeartbeatKind.HEARTBEAT_STAY)
+                  .setRevision(revision)
+                  .setMaxWaitMillis(2000)));
+    }
+    // The first ends 1,500 ms from here, the last 2,000 ms.
+    assertThat(polls).allMatch(poll -> poll.get() == null);
+    assertThat(one.during(2050)).isBetween(10, 13);
+    assertThat(polls).allMatch(poll -> poll.get() instanceof GroupHeartbeatResponse);
+  }
+
+  @Test
+  void anEntryThatFailedIsTriedAgainByTimeAlone() {
+    cluster.holdCommits = true;
+    AtomicReference<Message> answer = send(first, join("a"));
+    cluster.scheduler.advance(5000);
+    assertThat(answer.get()).isNull();
+    assertThat(one.waiting).isZero();
+    cluster.failProposals(true);
+    cluster.holdCommits = false;
+    cluster.scheduler.advance(99);
+    assertThat(answer.get()).isNull();
+    cluster.scheduler.advance(5);
+    assertThat(answer.get()).isInstanceOf(GroupHeartbeatResponse.class);
+  }
+
+  @Test
+  void whoWaitsIsToldAtOnceOfAnotherCoordinatorWhichGivesAFullSession() {
+    AtomicReference<Message> poll = joined("a");
+    cluster.elect(2);
+    cluster.scheduler.advance(0);
+    assertThat(errorOf(poll)).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(one.waiting).isZero();
+    cluster.scheduler.advance(5999);
+    assertThat(members()).isEqualTo(1);
+    cluster.scheduler.advance(10);
+    assertThat(members()).isZero();
+  }
+
+  @Test
+  void aRestartOfTheReplicaEndsItsLeadershipForThoseWhoWait() {
+    AtomicReference<Message> poll = joined("a");
+    cluster.node(1).group.replicaRestarts();
+    cluster.scheduler.advance(0);
+    assertThat(errorOf(poll)).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(one.waiting).isZero();
+  }
+
+  @Test
+  void closeAnswersAllThatWasTakenAndEndsTheThreadAfterThat() {
+    AtomicReference<Message> poll = joined("a");
+    AtomicReference<Message> joining = send(first, join("b"));
+    first.close();
+    first.close();
+    AtomicReference<Message> late = send(first, join("c"));
+    assertThat(errorOf(late)).isEqualTo(ErrorCode.SHUTTING_DOWN);
+    assertThat(joining.get()).isNull();
+    cluster.scheduler.advance(HOUR_MILLIS);
+    assertThat(errorOf(poll)).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(errorOf(joining)).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(one.ended).isTrue();
+    assertThat(one.waiting).isZero();
+  }
+
+  @Test
+  void aStepThatFailsDoesNotEndTheTicks() {
+    AtomicReference<Message> poll = joined("a");
+    first.list(
+        groups -> {
+          throw new IllegalStateException("a receiver's fault");
+        });
+    cluster.scheduler.advance(2100);
+    assertThat(poll.get()).isInstanceOf(GroupHeartbeatResponse.class);
+    cluster.scheduler.advance(4000);
+    assertThat(members()).isZero();
+  }
+}
