@@ -2,13 +2,12 @@ package io.millrace.broker.raft;
 
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.util.Endpoint;
-import io.millrace.broker.raft.threads.InPlaceOfJRaft;
 import java.util.Map;
 
 /**
  * The one owner of what JRaft keeps per process: the table of server addresses and the system
  * properties that its static initialisers read. Where JRaft's threads come from is in {@link
- * io.millrace.broker.raft.threads}.
+ * io.millrace.jraft}.
  */
 public final class JRaftRuntime {
 
@@ -34,15 +33,8 @@ public final class JRaftRuntime {
 
   private JRaftRuntime() {}
 
-  /**
-   * Makes the properties take effect; call before any other use of JRaft.
-   *
-   * @throws IllegalStateException if the class path has JRaft before this broker, see {@link
-   *     InPlaceOfJRaft}
-   */
-  public static void ensureStarted() {
-    InPlaceOfJRaft.check();
-  }
+  /** Runs the static initializer. Call this before any other use of JRaft. */
+  public static void ensureStarted() {}
 
   /** Registers a symbolic endpoint. JRaft does not start a node whose endpoint is unknown. */
   static void registerEndpoint(Endpoint endpoint) {

@@ -10,7 +10,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
-import io.millrace.broker.raft.threads.TickTimer;
+import io.millrace.jraft.TickTimer;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.MalformedFrameException;
 import io.millrace.protocol.message.RaftHeader;

@@ -1,0 +1,4 @@
+/**
+ * Replaces the classes through which JRaft creates threads. Start with {@link io.millrace.jraft}.
+ */
+package com.alipay.sofa.jraft.util;

@@ -1,0 +1,83 @@
+package io.millrace.jraft;
+
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The thread pools shared by all Raft groups in this JVM. The thread count depends on the amount of
+ * concurrent work, not on the number of groups.
+ *
+ * <p>Each kind of work has its own pool, so that pools cannot deadlock. Log tasks block only on the
+ * disk. State machine tasks block on a node's lock and, during a checkpoint, on the disk.
+ * Proposals, callbacks and timers block on a node's lock. The holder of that lock may wait for the
+ * hard state journal, which has a dedicated thread.
+ */
+public final class RaftPools {
+
+  /** Large, because the file system combines concurrent fsyncs into one journal commit. */
+  private static final Executor LOG = new WorkerPool("raft-log", 64);
+
+  private static final Executor STATE = new WorkerPool("raft-state", 64);
+  private static final Executor PROPOSALS = new WorkerPool("raft-propose", 32);
+  private static final Executor CALLBACKS = new WorkerPool("raft-callback", 64);
+  private static final Executor HEARTBEATS = new WorkerPool("raft-heartbeat", 16);
+  private static final Executor TIMERS = new WorkerPool("raft-timer", 16);
+
+  /** One single-threaded pool per follower broker id. */
+  private static final Map<Integer, Executor> ENTRIES = new ConcurrentHashMap<>();
+
+  private RaftPools() {}
+
+  /** The pool and the maximum size for one of JRaft's ring buffers. */
+  public record Ring(Executor pool, int maxSlots) {}
+
+  /** ReadIndex is unused: reads rely on the leader lease instead. */
+  private static final int READ_INDEX_SLOTS = 16;
+
+  /** Identifies a ring by the name that JRaft would give its thread. */
+  public static Ring ring(String threadNamePrefix) {
+    return switch (threadNamePrefix) {
+      case "JRaft-LogManager-Disruptor-" -> new Ring(LOG, Integer.MAX_VALUE);
+      case "JRaft-FSMCaller-Disruptor-" -> new Ring(STATE, Integer.MAX_VALUE);
+      case "JRaft-ReadOnlyService-Disruptor-" -> new Ring(PROPOSALS, READ_INDEX_SLOTS);
+      default -> new Ring(PROPOSALS, Integer.MAX_VALUE);
+    };
+  }
+
+  /** Handles responses to vote requests and other control RPCs. Tasks may block. */
+  public static Executor callbacks() {
+    return CALLBACKS;
+  }
+
+  /** Handles heartbeat responses, so that other work cannot delay a lease renewal. */
+  public static Executor heartbeats() {
+    return HEARTBEATS;
+  }
+
+  /**
+   * Handles one broker's AppendEntries responses in order. JRaft also reads the next entries from
+   * disk on this thread, so a lagging follower must not share it with other followers.
+   */
+  public static Executor entriesTo(int brokerId) {
+    return ENTRIES.computeIfAbsent(brokerId, id -> new WorkerPool("raft-entries-to-" + id, 1));
+  }
+
+  static Executor timers() {
+    return TIMERS;
+  }
+
+  /**
+   * Logs a task's exception. An {@code Error} goes to the uncaught exception handler instead, which
+   * halts a broker process.
+   */
+  public static void taskFailed(Throwable failure) {
+    Thread thread = Thread.currentThread();
+    if (failure instanceof Error) {
+      thread.getUncaughtExceptionHandler().uncaughtException(thread, failure);
+    } else {
+      LoggerFactory.getLogger(RaftPools.class).error("Raft task failed", failure);
+    }
+  }
+}
