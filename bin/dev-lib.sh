@@ -23,7 +23,7 @@ prepare() {
   unset MILLRACE_BOOTSTRAP
   export MILLRACE_HOME=$home
   "$root/bin/millrace" --version >/dev/null || die "Millrace can not be run from $root"
-  [[ -n ${MILLRACE_APP:-} ]] || MILLRACE_APP=$root/tools/target/app/$(cat "$root/tools/target/app/current")
+  [[ -n ${MILLRACE_APP:-} ]] || MILLRACE_APP=$root/tools/target/lib
   export MILLRACE_APP
 }
 

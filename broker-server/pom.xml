@@ -6,73 +6,79 @@
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
   </parent>
-  <artifactId>broker-server</artifactId>
-  <name>Millrace :: broker-server</name>
-  <description>The broker, and a cluster of them inside one JVM.</description>
-
-  <properties>
-    <!-- Its clusters take free ports and mostly wait. -->
-    <it.forks>2</it.forks>
-  </properties>
+  <artifactId>millrace-broker</artifactId>
+  <description>The broker.</description>
 
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>protocol</artifactId>
+      <artifactId>millrace-protocol</artifactId>
     </dependency>
-    <!-- One Raft group per partition. Its stock transport (Bolt), storages and their native parts are not used. -->
     <dependency>
-      <groupId>com.alipay.sofa</groupId>
-      <artifactId>jraft-core</artifactId>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-jraft</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-all</artifactId>
       <exclusions>
         <exclusion>
-          <groupId>com.alipay.sofa</groupId>
-          <artifactId>bolt</artifactId>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-codec-native-quic</artifactId>
         </exclusion>
         <exclusion>
-          <groupId>com.alipay.sofa</groupId>
-          <artifactId>hessian</artifactId>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-transport-native-epoll</artifactId>
         </exclusion>
         <exclusion>
-          <groupId>org.rocksdb</groupId>
-          <artifactId>rocksdbjni</artifactId>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-transport-native-kqueue</artifactId>
         </exclusion>
         <exclusion>
-          <groupId>net.java.dev.jna</groupId>
-          <artifactId>jna</artifactId>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-transport-native-io_uring</artifactId>
         </exclusion>
         <exclusion>
-          <groupId>org.ow2.asm</groupId>
-          <artifactId>asm</artifactId>
-        </exclusion>
-        <exclusion>
-          <groupId>log4j</groupId>
-          <artifactId>log4j</artifactId>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-resolver-dns-native-macos</artifactId>
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- Logging: the broker is a program, so it brings a backend. -->
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
+    <!-- The broker decompresses batches to validate them. -->
+    <dependency>
+      <groupId>at.yawk.lz4</groupId>
+      <artifactId>lz4-java</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.github.luben</groupId>
+      <artifactId>zstd-jni</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.xerial.snappy</groupId>
+      <artifactId>snappy-java</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-client-core</artifactId>
+      <scope>test</scope>
+    </dependency>
     <dependency>
       <groupId>ch.qos.logback</groupId>
       <artifactId>logback-classic</artifactId>
-    </dependency>
-    <!-- The client drives the integration tests. -->
-    <dependency>
-      <groupId>io.millrace</groupId>
-      <artifactId>client-java</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- Package arrows. -->
     <dependency>
       <groupId>com.tngtech.archunit</groupId>
-      <artifactId>archunit-junit5</artifactId>
+      <artifactId>archunit</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- Oracle of the batch format. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
@@ -85,6 +91,18 @@
       <plugin>
         <groupId>org.xolstice.maven.plugins</groupId>
         <artifactId>protobuf-maven-plugin</artifactId>
+      </plugin>
+      <!-- Shares the fault-injecting disk and other fixtures with the cluster tests. -->
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

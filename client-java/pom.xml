@@ -6,21 +6,19 @@
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
   </parent>
-  <artifactId>client-java</artifactId>
-  <name>Millrace :: client-java</name>
-  <description>Producer, reader, consumer and admin to embed in applications.</description>
+  <artifactId>millrace-client-core</artifactId>
+  <description>The Java client before relocation. Applications depend on millrace-client.</description>
 
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>protocol</artifactId>
+      <artifactId>millrace-protocol</artifactId>
     </dependency>
-    <!-- Logging facade; the application brings the backend. -->
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
-    <!-- For JsonSerde; applications that use it bring it themselves. -->
+    <!-- Only for JsonSerde. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
@@ -31,7 +29,7 @@
       <artifactId>logback-classic</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- Oracle of the key hash. -->
+    <!-- Test oracle for the partitioner. It also brings the codecs. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>

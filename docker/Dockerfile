@@ -3,12 +3,10 @@
 FROM maven:3.9-eclipse-temurin-17 AS build
 WORKDIR /src
 COPY . .
-# Builds as on a developer's machine, then keeps the one directory of jars.
-RUN bin/millrace --version \
-    && cp -r "tools/target/app/$(cat tools/target/app/current)" /app
+RUN mvn -B -Dquick -pl tools -am package
 
 FROM eclipse-temurin:17-jre
-COPY --from=build /app /opt/millrace/app
+COPY --from=build /src/tools/target/lib /opt/millrace/app
 COPY bin/millrace /opt/millrace/bin/millrace
 ENV MILLRACE_APP=/opt/millrace/app
 RUN useradd --system --create-home millrace \

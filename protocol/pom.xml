@@ -6,35 +6,35 @@
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
   </parent>
-  <artifactId>protocol</artifactId>
-  <name>Millrace :: protocol</name>
+  <artifactId>millrace-protocol</artifactId>
   <description>Wire frames, messages, error codes and the record batch format.</description>
 
   <dependencies>
-    <!-- Buffers and codecs of the frame layer. -->
     <dependency>
       <groupId>io.netty</groupId>
-      <artifactId>netty-all</artifactId>
+      <artifactId>netty-codec-base</artifactId>
     </dependency>
-    <!-- Headers of every request and response. -->
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
     </dependency>
-    <!-- Record compression: the codecs of the Kafka v2 batch format. -->
+    <!-- Compression codecs. An application adds the ones that its topics use. -->
     <dependency>
       <groupId>at.yawk.lz4</groupId>
       <artifactId>lz4-java</artifactId>
+      <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>com.github.luben</groupId>
       <artifactId>zstd-jni</artifactId>
+      <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>org.xerial.snappy</groupId>
       <artifactId>snappy-java</artifactId>
+      <optional>true</optional>
     </dependency>
-    <!-- Oracle of the batch format. -->
+    <!-- Test oracle for the batch format. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>

@@ -6,66 +6,126 @@
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
   </parent>
-  <artifactId>tools</artifactId>
-  <name>Millrace :: tools</name>
+  <artifactId>millrace-cli</artifactId>
   <description>The millrace command.</description>
+
+  <properties>
+    <!-- These integration tests start broker processes, so they run one at a time. -->
+    <it.forks>1</it.forks>
+  </properties>
 
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>client-java</artifactId>
+      <artifactId>millrace-client-core</artifactId>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>broker-server</artifactId>
+      <artifactId>millrace-broker</artifactId>
     </dependency>
-    <!-- One command tree with help, validation and completion. -->
     <dependency>
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>
-    <!-- Latency percentiles of bench and load. -->
     <dependency>
       <groupId>org.hdrhistogram</groupId>
       <artifactId>HdrHistogram</artifactId>
     </dependency>
-    <!-- JSON: the output of every command that a script reads, and the local cluster's files. -->
     <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
     </dependency>
+    <dependency>
+      <groupId>ch.qos.logback</groupId>
+      <artifactId>logback-classic</artifactId>
+      <scope>runtime</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.tngtech.archunit</groupId>
+      <artifactId>archunit</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
+  <build>
+    <finalName>millrace-cli</finalName>
+    <plugins>
+      <!-- target/lib is the class path of bin/millrace. Its jars are deleted rather than overwritten,
+           because running brokers may have them open. -->
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-clean-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>clean-lib</id>
+            <phase>prepare-package</phase>
+            <goals>
+              <goal>clean</goal>
+            </goals>
+            <configuration>
+              <excludeDefaultDirectories>true</excludeDefaultDirectories>
+              <filesets>
+                <fileset>
+                  <directory>${project.build.directory}/lib</directory>
+                </fileset>
+              </filesets>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <phase>prepare-package</phase>
+            <goals>
+              <goal>copy-dependencies</goal>
+            </goals>
+            <configuration>
+              <includeScope>runtime</includeScope>
+              <outputDirectory>${project.build.directory}/lib</outputDirectory>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-jar-plugin</artifactId>
+        <configuration>
+          <outputDirectory>${project.build.directory}/lib</outputDirectory>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
+
   <profiles>
-    <!-- bin/millrace: compile, and put the libraries of the run-time class path into one directory. -->
     <profile>
-      <id>quick</id>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-dependency-plugin</artifactId>
-            <executions>
-              <execution>
-                <id>libraries</id>
-                <phase>process-classes</phase>
-                <goals>
-                  <goal>copy-dependencies</goal>
-                </goals>
-                <configuration>
-                  <includeScope>runtime</includeScope>
-                  <!-- The project's own modules are taken from their target/classes. -->
-                  <excludeGroupIds>${project.groupId}</excludeGroupIds>
-                  <outputDirectory>${millrace.libraries}</outputDirectory>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
-      <properties>
-        <millrace.libraries>${project.build.directory}/lib</millrace.libraries>
-      </properties>
+      <id>test-fixtures</id>
+      <activation>
+        <property>
+          <name>!quick</name>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-test</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-broker</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
     </profile>
   </profiles>
 </project>

@@ -29,7 +29,7 @@ class RaftTimersTest {
     for (int doublings = 0; doublings <= 3; doublings++) {
       int min = RaftTimers.VOTE_MILLIS << doublings;
       assertThat(RaftTimers.voteMillis(ELECTION_TIMEOUT_MILLIS, doublings))
-          .isBetween((long) least, least * 3L / 2);
+          .isBetween((long) min, min * 3L / 2);
     }
     assertThat(RaftTimers.voteMillis(300, 0)).isEqualTo(300);
     assertThat(RaftTimers.voteMillis(300, 1)).isGreaterThanOrEqualTo(2000);

@@ -1,6 +1,6 @@
 <!--
-  Log of a broker: one line per event on standard output, where `millrace cluster` keeps it in a file per broker.
-  Level: environment MILLRACE_LOG_LEVEL, or -DMILLRACE_LOG_LEVEL=DEBUG. JRaft tells every step of every election, and of every peer that is away, at WARN and below: only its errors are kept.
+  Broker log, on standard output. Set the levels with MILLRACE_LOG_LEVEL and MILLRACE_RAFT_LOG_LEVEL,
+  as environment variables or system properties.
 -->
 <configuration>
   <appender name="STDOUT" class="ch.qos.logback.core.ConsoleAppender">
@@ -9,7 +9,7 @@
     </encoder>
   </appender>
   <logger name="com.alipay.sofa.jraft" level="${MILLRACE_RAFT_LOG_LEVEL:-ERROR}"/>
-  <!-- These say at every heartbeat and every election that a peer is away; the connections say it once. -->
+  <!-- These report an unreachable peer on every heartbeat. The broker logs it once. -->
   <logger name="com.alipay.sofa.jraft.core.Replicator" level="${MILLRACE_RAFT_LOG_LEVEL:-OFF}"/>
   <logger name="com.alipay.sofa.jraft.core.ReplicatorGroupImpl" level="${MILLRACE_RAFT_LOG_LEVEL:-OFF}"/>
   <logger name="com.alipay.sofa.jraft.core.NodeImpl" level="${MILLRACE_RAFT_LOG_LEVEL:-OFF}"/>
