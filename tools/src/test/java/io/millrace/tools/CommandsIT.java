@@ -260,11 +260,11 @@ class CommandsIT {
         .containsPattern("1 +down ")
         .containsPattern("2 +paused ")
         .containsPattern("3 +running ")
-        .contains("broker 1 does not answer");
+        .contains("broker 1 does not respond");
     assertThat(cluster.fail("cluster", "kill", "1")).contains("broker 1 is not running");
     assertThat(cluster.fail("cluster", "up")).contains("millrace cluster resume 2");
     cluster.succeed("cluster", "resume", "2");
-    assertThat(cluster.fail("cluster", "start", "2")).contains("broker 2 runs already");
+    assertThat(cluster.fail("cluster", "start", "2")).contains("broker 2 is already running");
   }
 
   @Test
@@ -284,7 +284,7 @@ class CommandsIT {
       int port = cluster.basePort() + broker.get("broker").getAsInt() - 1;
       assertThat(broker.get("address").getAsString()).isEqualTo("127.0.0.1:" + port);
       assertThat(broker.get("state").getAsString()).isEqualTo("running");
-      assertThat(broker.get("pid").isJsonNull()).isTrue();
+      assertThat(broker.get("pid").getAsLong()).isPositive();
     }
     assertThat(whole.out()).contains("\"topic\": \"elsewhere\"");
 
@@ -295,15 +295,15 @@ class CommandsIT {
     assertThat(hurt.out())
         .containsPattern("1 +unreachable ")
         .containsPattern("2 +running ")
-        .contains("broker 1 does not answer");
+        .contains("broker 1 does not respond");
   }
 
   @Test
   void aWipedBrokerGetsEverythingAnew() {
-    assertThat(cluster.fail("cluster", "wipe", "3")).contains("broker 3 runs; stop it first");
+    assertThat(cluster.fail("cluster", "wipe", "3")).contains("broker 3 is running; stop it first");
     cluster.succeed("topic", "create", "wiped-orders", "--partitions", "2");
     assertThat(cluster.succeed("cluster", "stop", "3").err())
-        .contains("broker 3 stopped; start it again with: bin/millrace cluster start 3");
+        .contains("broker 3 stopped; start it with: bin/millrace cluster start 3");
     assertThat(cluster.fail("cluster", "stop", "3")).contains("broker 3 is not running");
     cluster.succeed("cluster", "wipe", "3");
     cluster.succeed("cluster", "start", "3");
@@ -320,7 +320,7 @@ class CommandsIT {
                 directory.resolve("second").toString(),
                 "--base-port",
                 Integer.toString(cluster.basePort())))
-        .contains("port " + cluster.basePort() + " of broker 1")
+        .contains("broker 1 cannot listen on 127.0.0.1:" + cluster.basePort())
         .contains("--base-port");
     assertThat(directory.resolve("second")).doesNotExist();
   }
@@ -336,8 +336,7 @@ class CommandsIT {
         java.nio.file.StandardCopyOption.REPLACE_EXISTING);
     try {
       assertThat(cluster.fail("cluster", "start", "3"))
-          .contains("broker 3 (process ")
-          .contains("ended while starting: ")
+          .contains("broker 3 exited during startup: ")
           .contains("broker.log");
     } finally {
       Files.writeString(identity, own);

@@ -7,11 +7,10 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.bench.failover.FailoverCommand;
 import io.millrace.tools.bench.partitions.PartitionsCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -22,17 +21,15 @@ import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.ProducerOptions;
 import io.millrace.tools.topic.TopicSettingsOptions;
 import io.millrace.tools.topic.Topics;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** {@code millrace bench ...}: rates and latencies, outages, and what partitions cost. */
 @Command(
@@ -44,21 +41,14 @@ import picocli.CommandLine.Spec;
       FailoverCommand.class,
       PartitionsCommand.class
     })
-public final class BenchCommand implements Runnable {
+public final class BenchCommand {
   private static final int DEFAULT_PARTITIONS = 12;
   private static final int MOST_REPLICAS = 3;
   private static final long INTERRUPT_GRACE_MILLIS = 10_000;
 
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'bench'");
-  }
-
   /** What both directions have. */
   private abstract static class Bench implements Callable<Integer> {
-    final MillraceCommand root;
+    final CommandContext context;
 
     @Mixin ConnectOptions connect;
 
@@ -76,8 +66,8 @@ public final class BenchCommand implements Runnable {
         description = "Share of the records, 0 to below 1, that is not measured. Default: 0.2")
     double warmUp;
 
-    Bench(MillraceCommand root) {
-      this.root = root;
+    Bench(CommandContext context) {
+      this.context = context;
     }
 
     final SteadyWindow window(long records) {
@@ -150,8 +140,8 @@ public final class BenchCommand implements Runnable {
         description = "Records per second. Default: as fast as possible")
     private double rate;
 
-    Produce(MillraceCommand root) {
-      super(root);
+    Produce(CommandContext context) {
+      super(context);
     }
 
     @Override
@@ -166,7 +156,7 @@ public final class BenchCommand implements Runnable {
         throw new UsageException("--rate " + rate + " is below 0; leave it out for full speed");
       }
       var values = new Values(Math.toIntExact(size));
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         TopicDescription target =
             Topics.ensure(
                 client.admin(),
@@ -194,28 +184,27 @@ public final class BenchCommand implements Runnable {
 
     private int run(ProduceBench bench, SteadyWindow window, TopicDescription target)
         throws InterruptedException {
-      try (var interrupts = new Interrupts(root, bench::stop, INTERRUPT_GRACE_MILLIS)) {
-        bench.run(root.progress());
-        SteadyWindow.Result result = window.result();
-        Map<String, Object> fields = fields("produce", result);
-        fields.put("valueBytes", size);
-        fields.put("partitions", target.partitions().size());
-        fields.put("replicas", target.replicas());
-        fields.put("fsync", Formats.of(target.fsync()));
-        fields.put("batchBytes", producerOptions.batchBytes());
-        fields.put("lingerMillis", producerOptions.linger().toMillis());
-        fields.put("compression", producerOptions.compression().toString());
-        fields.put("rate", rate);
-        fields.put("errors", bench.outcomes().failureRows());
-        root.output().fields(fields);
-        if (result.failed() > 0) {
-          throw new CommandException(
-              Formats.count(result.failed(), "record")
-                  + " failed, so the figures are not those of a healthy cluster");
-        }
-        requireAll(window, records);
-        return ExitCodes.OK;
+      context.onSignal(bench::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+      bench.run(context.progress());
+      SteadyWindow.Result result = window.result();
+      Map<String, Object> fields = fields("produce", result);
+      fields.put("valueBytes", size);
+      fields.put("partitions", target.partitions().size());
+      fields.put("replicas", target.replicas());
+      fields.put("fsync", Formats.of(target.fsync()));
+      fields.put("batchBytes", producerOptions.batchBytes());
+      fields.put("lingerMillis", producerOptions.linger().toMillis());
+      fields.put("compression", producerOptions.compression().toString());
+      fields.put("rate", rate);
+      fields.put("errors", bench.outcomes().failureRows());
+      context.output().fields(fields);
+      if (result.failed() > 0) {
+        throw new CommandException(
+            Formats.count(result.failed(), "record")
+                + " failed, so the figures are not those of a healthy cluster");
       }
+      requireAll(window, records);
+      return ExitCodes.OK;
     }
   }
 
@@ -234,8 +223,8 @@ public final class BenchCommand implements Runnable {
         description = "Records fetched ahead. Default: 100000")
     private int prefetch;
 
-    Consume(MillraceCommand root) {
-      super(root);
+    Consume(CommandContext context) {
+      super(context);
     }
 
     @Override
@@ -246,7 +235,7 @@ public final class BenchCommand implements Runnable {
       if (prefetch < 1) {
         throw new UsageException("--prefetch " + prefetch + " is below 1; give at least 1");
       }
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         List<TopicPartition> partitions =
             Topics.existing(client.admin(), topic, connect.requestTimeout()).partitions().stream()
                 .map(partition -> new TopicPartition(topic, partition.partition()))
@@ -269,12 +258,11 @@ public final class BenchCommand implements Runnable {
         try (Reader reader = client.reader(config)) {
           reader.assign(partitions);
           var bench = new ConsumeBench(reader, wanted, connect.requestTimeout(), window);
-          try (var interrupts = new Interrupts(root, bench::stop, INTERRUPT_GRACE_MILLIS)) {
-            bench.run(root.progress());
-            root.output().fields(fields("consume", window.result()));
-            requireAll(window, wanted);
-            return ExitCodes.OK;
-          }
+          context.onSignal(bench::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+          bench.run(context.progress());
+          context.output().fields(fields("consume", window.result()));
+          requireAll(window, wanted);
+          return ExitCodes.OK;
         }
       }
     }

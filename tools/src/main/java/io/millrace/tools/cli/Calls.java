@@ -1,35 +1,30 @@
 package io.millrace.tools.cli;
 
-import io.millrace.common.MillraceException;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** Waits for answers of the client, with the client's own failures as they are. */
+/** Blocking access to the client's asynchronous calls. */
 public final class Calls {
-  /** The client ends each request by itself; this only guards against one that does not. */
+  /** Gives the client time to report its own timeout, which has a more specific message. */
   private static final Duration GRACE = Duration.ofSeconds(5);
 
   private Calls() {}
 
-  public static <T> T await(CompletableFuture<T> answer, Duration requestTimeout)
-      throws InterruptedException {
-    long limitMillis = requestTimeout.plus(GRACE).toMillis();
+  /** Returns the result of a call, or rethrows the exception that it failed with. */
+  public static <T> T await(Future<T> call, Duration requestTimeout) throws InterruptedException {
+    long millis = requestTimeout.plus(GRACE).toMillis();
     try {
-      return answer.get(limitMillis, TimeUnit.MILLISECONDS);
+      return call.get(millis, TimeUnit.MILLISECONDS);
     } catch (ExecutionException e) {
-      if (e.getCause() instanceof MillraceException typed) {
-        throw typed;
-      }
-      throw new IllegalStateException(e.getCause());
+      throw e.getCause() instanceof RuntimeException cause
+          ? cause
+          : new CompletionException(e.getCause());
     } catch (TimeoutException e) {
-      throw new CommandException(
-          "no answer in "
-              + Formats.millis(limitMillis)
-              + "; outcome unknown, look before repeating",
-          e);
+      throw new CommandException("no response within %s (outcome unknown)", Formats.millis(millis));
     }
   }
 }

@@ -3,23 +3,23 @@ package io.millrace.tools.cli;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonParseException;
-import io.millrace.tools.local.FreePort;
-import io.millrace.tools.local.SafeFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 
 /**
- * What {@code cluster up} decided once: {@code HOME/cluster.json}.
+ * The contents of a local cluster's {@code cluster.json}. The component names are the JSON keys.
  *
- * @param clusterId never changes; a data directory of another cluster is refused by the broker
- * @param heap the brokers' {@code -Xmx}
- * @param javaOptions further options of the brokers' JVMs
- * @param allowFaults the brokers take commands for faults in their network
+ * @param heap the brokers' maximum heap size, in the syntax of {@code -Xmx}
+ * @param javaOptions additional JVM options for the brokers
+ * @param allowFaults whether the brokers accept requests to inject network faults
  */
 public record ClusterFile(
     int version,
@@ -30,117 +30,105 @@ public record ClusterFile(
     boolean allowFaults) {
 
   public static final int VERSION = 1;
+  public static final int MAX_PORT = 65_535;
   private static final Gson JSON =
       new GsonBuilder().disableHtmlEscaping().setPrettyPrinting().create();
 
   /**
-   * @param formatted the broker's data directory was made; from then on a missing directory is a
-   *     loss and never made anew, because an empty replica must not vote again
-   * @param joins it came to the cluster later, or lost everything on command: its directory is made
-   *     for a cluster that exists, and founds nothing
+   * One broker of the cluster.
+   *
+   * @param formatted whether its data directory has been created. A directory that disappears later
+   *     is not recreated, because an empty replica must not vote under its old identity.
+   * @param joins whether it was added or wiped later, and so is not an initial voter
    */
   public record Member(int id, String host, int port, boolean formatted, boolean joins) {
     public String address() {
       return host + ":" + port;
     }
 
-    private boolean isWhole() {
-      return id > 0 && host != null && !host.isBlank() && port > 0 && port <= FreePort.HIGHEST;
-    }
-
-    /** As in {@code cluster.brokers}. */
-    String bootstrapEntry() {
-      return id + "@" + address();
+    private boolean isValid() {
+      return id > 0 && host != null && !host.isBlank() && port > 0 && port <= MAX_PORT;
     }
   }
 
-  public static ClusterFile read(Path file) throws IOException {
-    String text = Files.readString(file);
-    ClusterFile read;
+  public ClusterFile {
+    javaOptions = Objects.requireNonNullElse(javaOptions, List.of());
+  }
+
+  /** Reads the file, or throws {@link CommandException} if it is unreadable or invalid. */
+  public static ClusterFile read(Path path) {
     try {
-      read = JSON.fromJson(text, ClusterFile.class);
-    } catch (JsonParseException e) {
-      throw unreadable(file, "it is not JSON: " + e.getMessage());
+      return validate(JSON.fromJson(Files.readString(path), ClusterFile.class));
+    } catch (IOException | JsonParseException e) {
+      throw new CommandException(
+          "cannot read %s: %s; restore it or use another --home", path, e.getMessage());
     }
-    if (read == null || read.clusterId == null || read.brokers == null || read.brokers.isEmpty()) {
-      throw unreadable(file, "clusterId or brokers are missing");
+  }
+
+  private static ClusterFile validate(ClusterFile file) {
+    if (file == null
+        || file.clusterId == null
+        || file.heap == null
+        || file.brokers == null
+        || file.brokers.isEmpty()) {
+      throw new JsonParseException("clusterId, brokers and heap are required");
     }
-    if (read.version != VERSION) {
-      throw unreadable(file, "its version is " + read.version + ", this command knows " + VERSION);
+    if (file.version != VERSION) {
+      throw new JsonParseException("unsupported version " + file.version + ", expected " + VERSION);
     }
     var ids = new HashSet<Integer>();
-    for (Member member : read.brokers) {
-      if (member == null || !member.isWhole() || !ids.add(member.id())) {
-        throw unreadable(file, "a broker in it has no id, host or port of its own");
+    for (Member member : file.brokers) {
+      if (member == null || !member.isValid() || !ids.add(member.id())) {
+        throw new JsonParseException("each broker needs a unique id, a host and a port");
       }
     }
-    if (read.heap == null) {
-      throw unreadable(file, "heap is missing");
-    }
-    return new ClusterFile(
-        read.version,
-        read.clusterId,
-        List.copyOf(read.brokers),
-        read.heap,
-        read.javaOptions == null ? List.of() : List.copyOf(read.javaOptions),
-        read.allowFaults);
+    return file;
   }
 
-  private static CommandException unreadable(Path file, String why) {
-    return new CommandException(
-        file
-            + " can not be used: "
-            + why
-            + "; restore it, or choose another directory with --home");
+  /** Replaces the file atomically. */
+  public void write(Path path) throws IOException {
+    Path temporary = path.resolveSibling(path.getFileName() + ".new");
+    Files.deleteIfExists(temporary);
+    Files.writeString(
+        temporary, JSON.toJson(this) + "\n", StandardOpenOption.CREATE, StandardOpenOption.SYNC);
+    Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
   }
 
-  public void write(Path file) throws IOException {
-    SafeFiles.replace(file, JSON.toJson(this) + System.lineSeparator());
-  }
-
+  /** Returns the broker, or throws {@link CommandException} if there is none with this ID. */
   public Member member(int brokerId) {
-    return brokers.stream()
-        .filter(member -> member.id() == brokerId)
-        .findFirst()
-        .orElseThrow(
-            () ->
-                new CommandException(
-                    "there is no broker "
-                        + brokerId
-                        + "; this cluster has "
-                        + String.join(", ", ids().stream().map(String::valueOf).toList())));
+    int index = ids().indexOf(brokerId);
+    if (index < 0) {
+      throw new CommandException(
+          "there is no broker %d; this cluster has %s", brokerId, Formats.list(ids()));
+    }
+    return brokers.get(index);
   }
 
-  public ClusterFile withFormatted(int brokerId) {
-    Member member = member(brokerId);
-    return with(new Member(brokerId, member.host(), member.port(), true, member.joins()));
-  }
-
-  /** The broker is empty from now on. */
-  public ClusterFile withWiped(int brokerId) {
-    Member member = member(brokerId);
-    return with(new Member(brokerId, member.host(), member.port(), false, true));
-  }
-
-  /** The members, with this one in the place of the one with its id, or behind all. */
-  public ClusterFile with(Member changed) {
-    var members = new ArrayList<Member>(brokers);
-    members.removeIf(member -> member.id() == changed.id());
-    members.add(changed);
+  /** Returns a copy with the broker added or replaced. */
+  public ClusterFile with(Member member) {
+    var members = new ArrayList<>(without(member.id()).brokers);
+    members.add(member);
     members.sort(Comparator.comparingInt(Member::id));
-    return with(members);
-  }
-
-  public ClusterFile without(int brokerId) {
-    return with(brokers.stream().filter(member -> member.id() != brokerId).toList());
-  }
-
-  private ClusterFile with(List<Member> members) {
     return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults);
   }
 
-  /** Brokers that found the cluster. */
-  public List<Integer> founders() {
+  public ClusterFile without(int brokerId) {
+    List<Member> members = brokers.stream().filter(member -> member.id() != brokerId).toList();
+    return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults);
+  }
+
+  /** Returns a copy with other settings. A null argument keeps the current value. */
+  public ClusterFile withSettings(String heap, List<String> javaOptions, Boolean allowFaults) {
+    return new ClusterFile(
+        version,
+        clusterId,
+        brokers,
+        Objects.requireNonNullElse(heap, this.heap),
+        Objects.requireNonNullElse(javaOptions, this.javaOptions),
+        Objects.requireNonNullElse(allowFaults, this.allowFaults));
+  }
+
+  public List<Integer> initialVoters() {
     return brokers.stream().filter(member -> !member.joins()).map(Member::id).toList();
   }
 
@@ -150,9 +138,5 @@ public record ClusterFile(
 
   public List<String> addresses() {
     return brokers.stream().map(Member::address).toList();
-  }
-
-  public List<String> bootstrapEntries() {
-    return brokers.stream().map(Member::bootstrapEntry).toList();
   }
 }

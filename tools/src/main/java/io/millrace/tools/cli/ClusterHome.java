@@ -5,40 +5,40 @@ import java.nio.file.Path;
 import java.util.Map;
 
 /**
- * Directory of one local cluster and the places in it.
+ * The directory layout of a local cluster.
  *
  * <pre>
  * HOME/
- *   cluster.json             cluster id, addresses and directories of the brokers
- *   cluster.secret           what the brokers prove to each other, mode 600
+ *   cluster.json             cluster ID, broker addresses and JVM settings
+ *   cluster.secret           shared secret that authenticates the brokers, mode 600
  *   broker-N/
- *     broker.properties      configuration that the broker is started with
- *     pid                    process id and start of the process
- *     data/                  the broker's data directory
- *     log/broker.log         what the broker printed
- *     log/broker.err         its error lines since the last start
+ *     broker.properties      generated at each start
+ *     pid                    process ID and process start time
+ *     data/                  data directory
+ *     log/broker.log         standard output
+ *     log/broker.err         standard error since the last start
  * </pre>
  */
 public record ClusterHome(Path directory) {
-  static final String VARIABLE = "MILLRACE_HOME";
-  private static final String DEFAULT = "data";
-
-  /** The option, else the environment, else {@code ./data}. */
+  /** Returns {@code option} unless it is null, else {@code $MILLRACE_HOME}, else {@code ./data}. */
   public static Path locate(Path option, Map<String, String> environment) {
-    if (option != null) {
-      return option.toAbsolutePath().normalize();
-    }
-    String variable = environment.get(VARIABLE);
-    String chosen = variable == null || variable.isBlank() ? DEFAULT : variable;
-    return Path.of(chosen).toAbsolutePath().normalize();
-  }
-
-  public Path clusterFile() {
-    return directory.resolve("cluster.json");
+    String variable = environment.getOrDefault("MILLRACE_HOME", "");
+    Path home = option != null ? option : Path.of(variable.isBlank() ? "data" : variable);
+    return home.toAbsolutePath().normalize();
   }
 
   public boolean hasCluster() {
     return Files.isRegularFile(clusterFile());
+  }
+
+  public String noClusterMessage() {
+    return "there is no cluster in "
+        + directory
+        + "; set --home, or start one with: bin/millrace cluster up";
+  }
+
+  public Path clusterFile() {
+    return directory.resolve("cluster.json");
   }
 
   public Path secretFile() {
@@ -53,24 +53,11 @@ public record ClusterHome(Path directory) {
     return brokerDirectory(brokerId).resolve("data");
   }
 
-  /** What a wipe has still to delete; left only by one that was killed. */
-  public Path wipedDirectory(int brokerId) {
-    return brokerDirectory(brokerId).resolve("data.wiped");
-  }
-
-  public Path configFile(int brokerId) {
-    return brokerDirectory(brokerId).resolve("broker.properties");
-  }
-
   public Path pidFile(int brokerId) {
     return brokerDirectory(brokerId).resolve("pid");
   }
 
   public Path logFile(int brokerId) {
-    return brokerDirectory(brokerId).resolve("log").resolve("broker.log");
-  }
-
-  public Path errorFile(int brokerId) {
-    return brokerDirectory(brokerId).resolve("log").resolve("broker.err");
+    return brokerDirectory(brokerId).resolve("log/broker.log");
   }
 }

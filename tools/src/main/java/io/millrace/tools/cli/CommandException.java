@@ -1,14 +1,20 @@
 package io.millrace.tools.cli;
 
-/** A command can not do its work; the message is the one line that the user sees. Exit code 1. */
+import java.util.Locale;
+
+/** A command failed. The message is shown to the user, and the exit code is 1. */
 public class CommandException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
-  public CommandException(String line) {
-    super(line);
+  public CommandException(String message) {
+    super(message);
   }
 
-  public CommandException(String line, Throwable cause) {
-    super(line, cause);
+  public CommandException(String message, Throwable cause) {
+    super(message, cause);
+  }
+
+  public CommandException(String format, Object... arguments) {
+    super(String.format(Locale.ROOT, format, arguments));
   }
 }

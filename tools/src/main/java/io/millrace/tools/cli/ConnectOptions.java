@@ -2,148 +2,123 @@ package io.millrace.tools.cli;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.tools.MillraceCommand;
-import io.millrace.tools.local.LocalCluster;
+import io.millrace.client.errors.UnreachableException;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import picocli.CommandLine.Option;
 
-/** Where the brokers are: the options of every command that talks to them. */
+/** The options of every command that connects to brokers. */
 public final class ConnectOptions {
   private static final String VARIABLE = "MILLRACE_BOOTSTRAP";
-  private static final String CLIENT_ID = "millrace-tools";
-  private static final Duration SHORTEST_TIMEOUT = Duration.ofMillis(1);
-  private static final Duration LONGEST_TIMEOUT = Duration.ofHours(24);
+  private static final String DEFAULT = "127.0.0.1:19801,127.0.0.1:19802,127.0.0.1:19803";
+  private static final Duration MAX_TIMEOUT = Duration.ofHours(24);
+
+  /** If every address refuses connections for this long, no broker is running. */
+  private static final long NO_LISTENER_MILLIS = 5_000;
 
   @Option(
       names = "--bootstrap",
       paramLabel = "HOST:PORT,...",
       description =
-          "Brokers to ask first. Default: $MILLRACE_BOOTSTRAP, else the cluster of --home,"
-              + " else 127.0.0.1:19801,127.0.0.1:19802,127.0.0.1:19803")
+          "Bootstrap brokers. Default: $MILLRACE_BOOTSTRAP, the cluster in --home, or " + DEFAULT)
   private String bootstrap;
 
   @Option(
       names = "--request-timeout",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
-      description = "How long one request may take. Default: 30s")
-  private Duration requestTimeout = Duration.ofSeconds(30);
+      defaultValue = "30s",
+      description = "Timeout of each request. Default: ${DEFAULT-VALUE}")
+  private Duration requestTimeout;
 
-  /** As a mixin: picocli sets the options. */
+  /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
 
-  /**
-   * For a command that has its own limit.
-   *
-   * @param bootstrap of the command's own {@code --bootstrap}; null: not said
-   */
+  /** Creates options with a fixed timeout. A null {@code bootstrap} selects the default. */
   public ConnectOptions(String bootstrap, Duration requestTimeout) {
     this.bootstrap = bootstrap;
     this.requestTimeout = requestTimeout;
   }
 
-  /** Whether the user named them; otherwise they are those of the home, or the default. */
-  public boolean namesBrokers(MillraceCommand root) {
-    return bootstrap != null || isSet(variable(root));
+  /** Returns whether the user specified brokers, by option or environment variable. */
+  public boolean hasBootstrap(CommandContext context) {
+    return bootstrap != null || !variable(context).isBlank();
   }
 
-  /**
-   * Connects to the brokers that the options name and waits until one answers.
-   *
-   * @throws CommandException when none does
-   */
-  public MillraceClient connect(MillraceCommand root) {
-    Duration timeout = requestTimeout();
-    List<String> addresses = addresses(root);
-    MillraceClient client = connect(addresses, timeout);
-    try {
-      new FirstContact(addresses, timeout, root.progress(), System::nanoTime)
-          .await(client::awaitConnected, hint(root));
-      return client;
-    } catch (RuntimeException e) {
-      client.close(0);
-      throw e;
-    }
-  }
-
-  /** Where the addresses are from, and what to do. */
-  private String hint(MillraceCommand root) {
-    if (bootstrap != null) {
-      return "the addresses are those of --bootstrap";
-    }
-    if (isSet(variable(root))) {
-      return "the addresses are those of " + VARIABLE;
-    }
-    ClusterHome home = root.home();
-    return home.hasCluster()
-        ? "this is the cluster of " + home.directory() + "; see: bin/millrace cluster status"
-        : "no cluster is recorded in "
-            + home.directory()
-            + "; start one with: bin/millrace cluster up, or name another with --home or"
-            + " --bootstrap";
-  }
-
-  private static String variable(MillraceCommand root) {
-    return root.terminal().environment().get(VARIABLE);
-  }
-
-  private static boolean isSet(String variable) {
-    return variable != null && !variable.isBlank();
-  }
-
-  /**
-   * @throws UsageException if it is no time that a request can take
-   */
   public Duration requestTimeout() {
-    Quantities.requireMillis(
-        "--request-timeout", requestTimeout, SHORTEST_TIMEOUT, LONGEST_TIMEOUT);
+    Quantities.requireInRange(
+        "--request-timeout", requestTimeout, Duration.ofMillis(1), MAX_TIMEOUT);
     return requestTimeout;
   }
 
-  /** Does not wait until a broker answers. */
+  /**
+   * Creates a client and waits until a broker responds.
+   *
+   * @throws CommandException if no broker responds in time
+   */
+  public MillraceClient connect(CommandContext context) {
+    List<String> addresses;
+    String hint;
+    if (hasBootstrap(context)) {
+      String source = bootstrap != null ? "--bootstrap" : VARIABLE;
+      addresses = parse(bootstrap != null ? bootstrap : variable(context), source);
+      hint = "check " + source;
+    } else if (context.home().hasCluster()) {
+      addresses = ClusterFile.read(context.home().clusterFile()).addresses();
+      hint = "see: bin/millrace cluster status";
+    } else {
+      addresses = List.of(DEFAULT.split(","));
+      hint = context.home().noClusterMessage();
+    }
+    MillraceClient client = connect(addresses, requestTimeout());
+    try {
+      awaitConnected(client, context.progress());
+      return client;
+    } catch (UnreachableException e) {
+      client.close();
+      throw new CommandException("UNREACHABLE: no broker responded %s; %s", e.reasons(), hint);
+    }
+  }
+
+  /** Creates a client without waiting for a connection. */
   public static MillraceClient connect(List<String> addresses, Duration requestTimeout) {
-    long millis = Math.min(requestTimeout.toMillis(), LONGEST_TIMEOUT.toMillis());
+    long millis = Math.max(1, Math.min(requestTimeout.toMillis(), MAX_TIMEOUT.toMillis()));
     return MillraceClient.connect(
         new ClientConfig(addresses)
-            .withClientId(CLIENT_ID)
-            .withRequestTimeoutMillis(Math.toIntExact(Math.max(1, millis))));
+            .withClientId("millrace-tools")
+            .withRequestTimeoutMillis((int) millis));
   }
 
-  List<String> addresses(MillraceCommand root) {
-    if (bootstrap != null) {
-      return parse(bootstrap, "--bootstrap");
-    }
-    String variable = variable(root);
-    if (isSet(variable)) {
-      return parse(variable, VARIABLE);
-    }
-    ClusterHome home = root.home();
-    if (home.hasCluster()) {
-      return LocalCluster.addresses(home);
-    }
-    return LocalCluster.DEFAULT_ADDRESSES;
-  }
-
-  static List<String> parse(String text, String where) {
-    List<String> addresses =
-        Arrays.stream(text.split(",")).map(String::strip).filter(each -> !each.isEmpty()).toList();
-    if (addresses.isEmpty()) {
-      throw new UsageException(where + " is empty; write host:port, several separated by commas");
-    }
-    for (String address : addresses) {
-      int colon = address.lastIndexOf(':');
-      String port = address.substring(colon + 1);
-      if (colon < 1 || !port.matches("\\d{1,5}") || !isPort(Integer.parseInt(port))) {
-        throw new UsageException(
-            where + ": '" + address + "' is not host:port with a port from 1 to 65535");
+  private void awaitConnected(MillraceClient client, Progress progress) {
+    try {
+      client.awaitConnected(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS));
+    } catch (UnreachableException e) {
+      long remaining = requestTimeout.toMillis() - NO_LISTENER_MILLIS;
+      if (remaining <= 0 || e.reasons().values().stream().allMatch(ConnectOptions::hasNoListener)) {
+        throw e;
       }
+      progress.step("waiting for " + String.join(", ", e.reasons().keySet()));
+      client.awaitConnected(remaining);
+    }
+  }
+
+  private static boolean hasNoListener(String reason) {
+    return reason.toLowerCase(Locale.ROOT).contains("connection refused");
+  }
+
+  private static String variable(CommandContext context) {
+    return context.terminal().environment().getOrDefault(VARIABLE, "");
+  }
+
+  private static List<String> parse(String text, String source) {
+    List<String> addresses = List.of(text.strip().split("\\s*,\\s*", -1));
+    for (String address : addresses) {
+      if (!address.matches(".+:\\d{1,5}")) {
+        throw new UsageException("%s: '%s' is not host:port", source, address);
+      }
+      int port = Integer.parseInt(address.substring(address.lastIndexOf(':') + 1));
+      Quantities.requireInRange(source + " port", port, 1, ClusterFile.MAX_PORT);
     }
     return addresses;
-  }
-
-  private static boolean isPort(int number) {
-    return number >= 1 && number <= 65_535;
   }
 }

@@ -5,13 +5,12 @@ import io.millrace.broker.config.ConfigException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
-import io.millrace.tools.ParseErrors;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.io.UncheckedIOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -19,146 +18,111 @@ import java.nio.file.StandardOpenOption;
 import java.time.Instant;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeoutException;
 import picocli.CommandLine;
 import picocli.CommandLine.IExecutionExceptionHandler;
 import picocli.CommandLine.IParameterExceptionHandler;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
+import picocli.CommandLine.UnmatchedArgumentException;
 
 /**
- * The one place that turns a failure into an exit code and one line on standard error. A stack
- * trace never reaches the terminal: that of a failure nobody foresaw goes to a file that the line
- * names.
+ * Turns an exception into an exit code and one line on standard error. The stack trace of an
+ * unexpected exception goes to a file, which that line names.
  */
 public final class ErrorReporter implements IExecutionExceptionHandler, IParameterExceptionHandler {
-  private static final String PREFIX = "millrace: ";
-
   private final Terminal terminal;
-  private final Path detailsDirectory;
+  private final Path logDirectory;
 
-  public ErrorReporter(Terminal terminal, Path detailsDirectory) {
+  /** Stack traces go to {@code logDirectory} if it exists, otherwise to the temporary directory. */
+  public ErrorReporter(Terminal terminal, Path logDirectory) {
     this.terminal = terminal;
-    this.detailsDirectory = detailsDirectory;
+    this.logDirectory = logDirectory;
   }
 
   @Override
-  public int handleParseException(ParameterException failure, String[] args) {
-    CommandLine command = failure.getCommandLine();
-    print(
-        firstLine(ParseErrors.line(failure))
-            + " (see: "
-            + command.getCommandSpec().qualifiedName()
-            + " --help)");
+  public int handleParseException(ParameterException e, String[] args) {
+    String message = e.getMessage();
+    if (e instanceof UnmatchedArgumentException unmatched
+        && !unmatched.getSuggestions().isEmpty()) {
+      message += "; did you mean " + unmatched.getSuggestions().get(0) + "?";
+    }
+    return usageError(message, e.getCommandLine().getCommandSpec().qualifiedName());
+  }
+
+  @Override
+  public int handleExecutionException(Exception e, CommandLine command, ParseResult parseResult) {
+    return report(e, command.getCommandSpec().qualifiedName());
+  }
+
+  /** Prints the error and returns the exit code. */
+  public int report(Throwable error, String command) {
+    if (error instanceof ExecutionException
+        || error instanceof CompletionException
+        || error instanceof UncheckedIOException) {
+      return report(error.getCause(), command);
+    }
+    if (error instanceof UsageException
+        || (error instanceof MillraceException e && e.code() == ErrorCode.INVALID_ARGUMENT)) {
+      return usageError(error.getMessage(), command);
+    }
+    print(describe(error, command));
+    return error instanceof SignalException ? ExitCodes.SIGNAL : ExitCodes.FAILED;
+  }
+
+  private int usageError(String message, String command) {
+    print(message + " (see: " + command + " --help)");
     return ExitCodes.USAGE;
   }
 
-  @Override
-  public int handleExecutionException(
-      Exception failure, CommandLine command, ParseResult parseResult) {
-    return report(failure, command.getCommandSpec().qualifiedName());
-  }
-
-  public int report(Throwable failure, String commandName) {
-    Throwable cause = unwrapped(failure);
-    if (cause instanceof UsageException) {
-      print(firstLine(cause.getMessage()) + " (see: " + commandName + " --help)");
-      return ExitCodes.USAGE;
-    }
-    if (cause instanceof MillraceException typed && typed.code() == ErrorCode.INVALID_ARGUMENT) {
-      String name = typed.code() + ": ";
-      String text = firstLine(cause.getMessage());
-      print(
-          (text.startsWith(name) ? text.substring(name.length()) : text)
-              + " (see: "
-              + commandName
-              + " --help)");
-      return ExitCodes.USAGE;
-    }
-    if (cause instanceof InterruptedException) {
-      Thread.currentThread().interrupt();
-    }
-    print(describe(cause, commandName));
-    return cause instanceof SignalException ? ExitCodes.SIGNAL : ExitCodes.FAILED;
-  }
-
-  private void print(String line) {
+  private void print(String message) {
     terminal.out().flush();
-    terminal.err().println(PREFIX + line);
+    terminal.err().println("millrace: " + message.replaceAll("\\p{Cntrl}+", " "));
   }
 
-  private String describe(Throwable failure, String commandName) {
-    if (failure instanceof CommandException
-        || failure instanceof ConfigException
-        || failure instanceof DataDirectoryException) {
-      return firstLine(failure.getMessage());
+  private String describe(Throwable error, String command) {
+    if (error instanceof CommandException
+        || error instanceof ConfigException
+        || error instanceof DataDirectoryException) {
+      return error.getMessage();
     }
-    if (failure instanceof MillraceException typed) {
-      // The message begins with the name of the code.
-      return firstLine(typed.getMessage())
-          + (typed.outcome() == Outcome.UNKNOWN ? " (outcome unknown)" : "");
+    if (error instanceof MillraceException e) {
+      return e.getMessage() + (e.outcome() == Outcome.UNKNOWN ? " (outcome unknown)" : "");
     }
-    if (failure instanceof TimeoutException) {
-      return "timed out: " + firstLine(failure.getMessage());
-    }
-    if (failure instanceof InterruptedException) {
+    if (error instanceof InterruptedException) {
+      Thread.currentThread().interrupt();
       return "interrupted";
     }
-    if (failure instanceof NoSuchFileException missing) {
-      return "no such file: " + missing.getFile();
+    if (error instanceof NoSuchFileException e) {
+      return "no such file: " + e.getFile();
     }
-    if (failure instanceof AccessDeniedException denied) {
-      return "access denied: " + denied.getFile() + "; check its owner and its mode";
+    if (error instanceof AccessDeniedException e) {
+      return "access denied: " + e.getFile() + "; check its owner and permissions";
     }
-    if (failure instanceof FileAlreadyExistsException exists) {
-      return exists.getFile() + " is there already";
+    if (error instanceof FileAlreadyExistsException e) {
+      return e.getFile() + " already exists";
     }
-    if (failure instanceof FileSystemException || failure instanceof IOException) {
-      return "input or output failed: " + firstLine(failure.getMessage());
+    if (error instanceof IOException) {
+      return "I/O error: " + error.getMessage();
     }
-    if (failure instanceof OutOfMemoryError) {
-      return "out of memory with a heap of "
-          + Formats.bytes(Runtime.getRuntime().maxMemory())
-          + "; give it more with MILLRACE_JAVA_OPTIONS=-Xmx2g";
+    if (error instanceof OutOfMemoryError) {
+      String heap = Formats.bytes(Runtime.getRuntime().maxMemory());
+      return "out of memory with a heap of " + heap + "; try MILLRACE_JAVA_OPTIONS=-Xmx2g";
     }
-    return "unexpected "
-        + failure.getClass().getSimpleName()
-        + ": "
-        + firstLine(failure.getMessage())
-        + "; "
-        + writeDetails(failure, commandName);
+    return "unexpected " + error + "; " + logStackTrace(error, command);
   }
 
-  private String writeDetails(Throwable failure, String commandName) {
-    var trace = new StringWriter();
-    failure.printStackTrace(new PrintWriter(trace, true));
-    String entry = Instant.now() + " " + commandName + System.lineSeparator() + trace;
-    Path directory =
-        Files.isDirectory(detailsDirectory)
-            ? detailsDirectory
-            : Path.of(System.getProperty("java.io.tmpdir"));
-    Path file = directory.resolve("millrace-errors.log");
+  private String logStackTrace(Throwable error, String command) {
+    var entry = new StringWriter().append(Instant.now() + " " + command + "\n");
+    error.printStackTrace(new PrintWriter(entry, true));
+    Path temporary = Path.of(System.getProperty("java.io.tmpdir"));
+    Path file =
+        (Files.isDirectory(logDirectory) ? logDirectory : temporary).resolve("millrace-errors.log");
     try {
-      Files.writeString(file, entry, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+      Files.writeString(
+          file, entry.toString(), StandardOpenOption.CREATE, StandardOpenOption.APPEND);
       return "details: " + file;
     } catch (IOException e) {
-      return "details could not be written to " + file + " (" + e.getMessage() + ")";
+      return "cannot write details to " + file + ": " + e.getMessage();
     }
-  }
-
-  static Throwable unwrapped(Throwable failure) {
-    Throwable cause = failure;
-    while ((cause instanceof ExecutionException || cause instanceof CompletionException)
-        && cause.getCause() != null) {
-      cause = cause.getCause();
-    }
-    return cause;
-  }
-
-  private static String firstLine(String text) {
-    if (text == null || text.isBlank()) {
-      return "no further text";
-    }
-    return text.strip().lines().findFirst().orElseThrow();
   }
 }

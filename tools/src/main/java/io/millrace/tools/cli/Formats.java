@@ -1,27 +1,19 @@
 package io.millrace.tools.cli;
 
-import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.common.Outcome;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 
-/** Values as people read them. */
+/** Formats counts, sizes and times for display, independently of the locale. */
 public final class Formats {
   private static final long KIB = 1024;
 
   private Formats() {}
 
-  public static String of(Outcome outcome) {
-    return switch (outcome) {
-      case DONE -> "done";
-      case NOT_DONE -> "not done";
-      case UNKNOWN -> "outcome unknown";
-    };
-  }
-
-  public static String of(FsyncPolicy policy) {
-    return policy.name().toLowerCase(Locale.ROOT);
+  /** Formats a constant such as {@code NOT_DONE} as "not done". */
+  public static String of(Enum<?> constant) {
+    return constant.name().toLowerCase(Locale.ROOT).replace('_', ' ');
   }
 
   public static String count(long n) {
@@ -32,7 +24,7 @@ public final class Formats {
     return count(n) + " " + (n == 1 ? singular : singular + "s");
   }
 
-  /** "broker 2", "brokers 1 and 3". */
+  /** Returns "broker 2" or "brokers 1 and 3". */
   public static String brokers(Collection<Integer> ids) {
     List<String> names = ids.stream().map(String::valueOf).toList();
     if (names.size() == 1) {
@@ -42,7 +34,7 @@ public final class Formats {
     return "brokers " + String.join(", ", names.subList(0, last)) + " and " + names.get(last);
   }
 
-  /** "1, 2, 3". */
+  /** Returns "1, 2, 3". */
   public static String list(Collection<Integer> ids) {
     return String.join(", ", ids.stream().map(String::valueOf).toList());
   }
@@ -58,6 +50,10 @@ public final class Formats {
       return String.format(Locale.ROOT, "%.1f MiB", bytes / (KIB * KIB));
     }
     return String.format(Locale.ROOT, "%.2f GiB", bytes / (KIB * KIB * KIB));
+  }
+
+  public static String duration(Duration duration) {
+    return millis(duration.toMillis());
   }
 
   public static String millis(long millis) {

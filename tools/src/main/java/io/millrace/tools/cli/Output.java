@@ -4,6 +4,7 @@ import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import java.io.PrintStream;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -12,37 +13,35 @@ import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
 /**
- * What a command prints on standard output, in the form that the user asked for: aligned tables for
- * people, JSON or tab-separated values for scripts. Every command prints through this class, so
- * that a field has one name everywhere.
+ * Prints a command's results as aligned tables, JSON or tab-separated values.
  *
- * <p>A field is named in camelCase: its key in JSON, and its heading in tables ("logEnd" is headed
- * "LOG END").
+ * <p>Field names are camelCase. They are used as JSON keys and converted to table headings: {@code
+ * highWatermark} becomes "HIGH WATERMARK".
  */
 public final class Output {
-  /** The forms of {@code --output}. */
+  /** The values of {@code --output}. */
   public enum Format {
     table,
     json,
     plain
   }
 
-  /** Lines with the same fields. Values are numbers, booleans, text, lists of these, or null. */
+  /** A table. Cells are numbers, booleans, strings, lists of these, or null. */
   public record Rows(List<String> columns, List<List<Object>> lines) {
     public Rows(List<String> columns) {
       this(columns, new ArrayList<>());
     }
 
+    public static Rows of(String... columns) {
+      return new Rows(List.of(columns));
+    }
+
     public Rows add(Object... values) {
       if (values.length != columns.size()) {
         throw new IllegalArgumentException(
-            values.length + " values for the columns " + columns + ": one each is needed");
+            values.length + " values for the columns " + columns + "; expected one per column");
       }
-      var line = new ArrayList<Object>(values.length);
-      for (Object value : values) {
-        line.add(value);
-      }
-      lines.add(line);
+      lines.add(Arrays.asList(values));
       return this;
     }
   }
@@ -52,7 +51,9 @@ public final class Output {
   private static final Gson JSON_LINE =
       new GsonBuilder().disableHtmlEscaping().serializeNulls().create();
 
-  /** What would end a line or a column, or steer the terminal, is written as an escape. */
+  /**
+   * Control characters are escaped, so that a cell cannot break the layout or control the terminal.
+   */
   private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{Cntrl}");
 
   private final Format format;
@@ -67,7 +68,12 @@ public final class Output {
     return format;
   }
 
-  /** Prints a list; JSON: an array of objects. */
+  /** Returns whether the output is meant for a person rather than a script. */
+  public boolean isTable() {
+    return format == Format.table;
+  }
+
+  /** Prints a table. In JSON it is an array of objects. */
   public void rows(Rows rows) {
     switch (format) {
       case table -> table(rows);
@@ -77,7 +83,7 @@ public final class Output {
     out.flush();
   }
 
-  /** Prints one thing by its fields; JSON: an object. A field may hold {@link Rows}. */
+  /** Prints named values, which may be {@link Rows}. In JSON they form one object. */
   public void fields(Map<String, Object> fields) {
     switch (format) {
       case json -> {
@@ -100,7 +106,7 @@ public final class Output {
     out.flush();
   }
 
-  /** Prints a sentence for people; scripts do not get it. */
+  /** Prints a message in table format only, so that scripts never see it. */
   public void message(String text) {
     if (format == Format.table) {
       out.println(text);
@@ -108,7 +114,7 @@ public final class Output {
     }
   }
 
-  /** One JSON object on one line, for streams of records. */
+  /** Formats an object as a single line of JSON. */
   public static String jsonLine(Map<String, Object> object) {
     return JSON_LINE.toJson(object);
   }

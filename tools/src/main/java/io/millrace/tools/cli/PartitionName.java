@@ -5,7 +5,7 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** A partition as people write it: {@code orders/0}. */
+/** Parses partition arguments of the form {@code orders/0}. */
 public final class PartitionName {
   private static final Pattern PATTERN = Pattern.compile("([A-Za-z0-9._-]{1,249})/(\\d{1,9})");
 
@@ -17,10 +17,10 @@ public final class PartitionName {
   public static TopicPartition parse(String text) {
     return find(text)
         .orElseThrow(
-            () -> new UsageException("'" + text + "' is not TOPIC/PARTITION, as orders/0"));
+            () -> new UsageException("'" + text + "' is not TOPIC/PARTITION, such as orders/0"));
   }
 
-  /** Empty if the text is not of this form. */
+  /** Returns the partition, or empty if the text is malformed. */
   public static Optional<TopicPartition> find(String text) {
     Matcher matcher = PATTERN.matcher(text);
     return matcher.matches()

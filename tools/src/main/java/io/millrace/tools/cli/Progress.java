@@ -1,12 +1,11 @@
 package io.millrace.tools.cli;
 
 import java.io.PrintStream;
+import java.util.Locale;
 
 /**
- * One line on standard error that says how far a command is: overwritten in place on a terminal,
- * otherwise printed now and then.
- *
- * <p>Threads: one thread at a time.
+ * Prints status messages on standard error. On a terminal, the progress line is overwritten in
+ * place; elsewhere it is printed every few seconds. Not thread-safe.
  */
 public final class Progress {
   private static final long TERMINAL_INTERVAL_NANOS = 200_000_000L;
@@ -27,9 +26,14 @@ public final class Progress {
     this.lastNanos = System.nanoTime();
   }
 
-  /** True when enough time has passed since the last line that a new one is worth making. */
+  /** Returns whether it is time to update the progress line. */
   public boolean due() {
     return !quiet && System.nanoTime() - lastNanos >= intervalNanos;
+  }
+
+  /** Replaces the progress line. */
+  public void show(String format, Object... arguments) {
+    show(String.format(Locale.ROOT, format, arguments));
   }
 
   public void show(String text) {
@@ -46,7 +50,11 @@ public final class Progress {
     }
   }
 
-  /** A line that stays. */
+  /** Prints a permanent message. */
+  public void step(String format, Object... arguments) {
+    step(String.format(Locale.ROOT, format, arguments));
+  }
+
   public void step(String text) {
     if (quiet) {
       return;
@@ -56,7 +64,7 @@ public final class Progress {
     lastNanos = System.nanoTime();
   }
 
-  /** Removes the line in progress, so that other output starts on an empty line. */
+  /** Erases the progress line. */
   public void clear() {
     if (overwrite && width > 0) {
       err.print("\r" + " ".repeat(width) + "\r");

@@ -1,163 +1,130 @@
 package io.millrace.tools.cli;
 
-import java.time.DateTimeException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
-/** Durations and sizes as people type them. */
+/** Parses and validates option values: durations, sizes, percentages and escaped text. */
 public final class Quantities {
   private static final Pattern DURATION = Pattern.compile("(\\d{1,12})(ms|s|m|h|d)");
   private static final Pattern SIZE = Pattern.compile("(\\d{1,15})\\s*([kmg]?)(i?b)?");
+  private static final Pattern PERCENT = Pattern.compile("(\\d{1,9}(\\.\\d{1,9})?)\\s*%?");
+  private static final Pattern ESCAPE = Pattern.compile("\\\\[tnr0\\\\]");
 
-  /** A hundred years; in nanoseconds far below what a long holds. */
-  static final Duration LONGEST = Duration.ofDays(36_525);
+  /** 100 years, which still fits a long in nanoseconds. */
+  private static final Duration MAX_DURATION = Duration.ofDays(36_525);
 
   private Quantities() {}
 
+  /** Parses a duration such as {@code 0}, {@code 200ms}, {@code 30s} or {@code 7d}. */
   public static Duration duration(String text) {
-    Duration duration = unbounded(text);
-    if (duration.isNegative()) {
-      throw new TypeConversionException("'" + text + "' is below 0; a time is 0 or more");
+    if (text.strip().equals("0")) {
+      return Duration.ZERO;
     }
-    if (duration.compareTo(LONGEST) > 0) {
-      throw new TypeConversionException(
-          "'" + text + "' is above " + LONGEST.toDays() + "d, the longest time that is taken");
+    Matcher matcher = match(DURATION, text, "a duration; use an integer with ms, s, m, h or d");
+    long number = Long.parseLong(matcher.group(1));
+    Duration duration =
+        switch (matcher.group(2)) {
+          case "ms" -> Duration.ofMillis(number);
+          case "s" -> Duration.ofSeconds(number);
+          case "m" -> Duration.ofMinutes(number);
+          case "h" -> Duration.ofHours(number);
+          default -> Duration.ofDays(number);
+        };
+    if (duration.compareTo(MAX_DURATION) > 0) {
+      throw new TypeConversionException("'" + text + "' is above " + MAX_DURATION.toDays() + "d");
     }
     return duration;
   }
 
-  private static Duration unbounded(String text) {
-    String value = text.strip().toLowerCase(Locale.ROOT);
-    if (value.equals("0")) {
-      return Duration.ZERO;
-    }
-    Matcher matcher = DURATION.matcher(value);
-    if (!matcher.matches()) {
-      if (value.startsWith("p")) {
-        try {
-          return Duration.parse(value);
-        } catch (DateTimeException e) {
-          throw new TypeConversionException(notADuration(text));
-        }
-      }
-      throw new TypeConversionException(notADuration(text));
-    }
-    long number = Long.parseLong(matcher.group(1));
-    return switch (matcher.group(2)) {
-      case "ms" -> Duration.ofMillis(number);
-      case "s" -> Duration.ofSeconds(number);
-      case "m" -> Duration.ofMinutes(number);
-      case "h" -> Duration.ofHours(number);
-      default -> Duration.ofDays(number);
-    };
-  }
-
-  private static String notADuration(String text) {
-    return "'"
-        + text
-        + "' is not a duration; write a whole number with ms, s, m, h or d, as in 30s";
-  }
-
-  /**
-   * @throws UsageException if the option's value is below the least one
-   */
-  public static void requireAtLeast(String option, Duration value, Duration least) {
-    if (value.compareTo(least) < 0) {
-      throw new UsageException(
-          option + " " + value.toMillis() + "ms is below " + least.toMillis() + "ms");
-    }
-  }
-
-  /**
-   * @return the milliseconds
-   * @throws UsageException if the option's value is not in the range
-   */
-  public static int requireMillis(String option, Duration value, Duration least, Duration most) {
-    if (value.compareTo(least) < 0 || value.compareTo(most) > 0) {
-      throw new UsageException(
-          option + " " + text(value) + " is not in " + text(least) + " to " + text(most));
-    }
-    return Math.toIntExact(value.toMillis());
-  }
-
-  /** As a user would type it. */
-  static String text(Duration value) {
-    long millis = value.toMillis();
-    if (millis == 0) {
-      return "0";
-    }
-    if (millis % 1_000 != 0) {
-      return millis + "ms";
-    }
-    long seconds = millis / 1_000;
-    if (seconds % 3_600 == 0) {
-      return seconds / 3_600 + "h";
-    }
-    return seconds % 60 == 0 ? seconds / 60 + "m" : seconds + "s";
-  }
-
+  /** Parses a size such as {@code 512}, {@code 128k} or {@code 1GiB}. Units are powers of 1024. */
   public static long bytes(String text) {
-    Matcher matcher = SIZE.matcher(text.strip().toLowerCase(Locale.ROOT));
-    if (!matcher.matches()) {
-      throw new TypeConversionException(
-          "'"
-              + text
-              + "' is not a size; write a whole number of bytes, or with k, m or g, as in 64m");
-    }
-    int shift =
-        switch (matcher.group(2)) {
-          case "k" -> 10;
-          case "m" -> 20;
-          case "g" -> 30;
-          default -> 0;
-        };
+    Matcher matcher = match(SIZE, text, "a size; use an integer, optionally with k, m or g");
+    int shift = 10 * List.of("", "k", "m", "g").indexOf(matcher.group(2));
     long number = Long.parseLong(matcher.group(1));
     if (number > Long.MAX_VALUE >> shift) {
-      throw new TypeConversionException(
-          "'" + text + "' is too large; at most 8 EiB can be counted");
+      throw new TypeConversionException("'" + text + "' is too large; the limit is 8 EiB");
     }
     return number << shift;
   }
 
-  /** Escapes of separators and formats: \t \n \r \0 \\. */
+  /** Parses a decimal number. NaN and infinity are rejected. */
+  public static double finiteNumber(String text) {
+    if (!text.matches("[+-]?\\d{0,18}\\.?\\d{1,18}([eE][+-]?\\d{1,2})?")) {
+      throw new TypeConversionException("'" + text + "' is not a finite number");
+    }
+    return Double.parseDouble(text);
+  }
+
+  private static Matcher match(Pattern pattern, String text, String expected) {
+    Matcher matcher = pattern.matcher(text.strip().toLowerCase(Locale.ROOT));
+    if (!matcher.matches()) {
+      throw new TypeConversionException("'" + text + "' is not " + expected);
+    }
+    return matcher;
+  }
+
+  /** Replaces the escapes {@code \t \n \r \0 \\}. Other backslashes are kept. */
   public static String unescaped(String text) {
-    var plain = new StringBuilder(text.length());
-    for (int i = 0; i < text.length(); i++) {
-      char c = text.charAt(i);
-      if (c != '\\' || i + 1 == text.length()) {
-        plain.append(c);
-        continue;
-      }
-      char next = text.charAt(++i);
-      switch (next) {
-        case 't' -> plain.append('\t');
-        case 'n' -> plain.append('\n');
-        case 'r' -> plain.append('\r');
-        case '0' -> plain.append('\0');
-        case '\\' -> plain.append('\\');
-        default -> plain.append('\\').append(next);
-      }
-    }
-    return plain.toString();
+    return ESCAPE
+        .matcher(text)
+        .replaceAll(escape -> Matcher.quoteReplacement(escape.group().translateEscapes()));
   }
 
-  /** For picocli: {@code 30s}, {@code 5m}, {@code 200ms}. */
-  public static final class DurationConverter implements ITypeConverter<Duration> {
-    @Override
-    public Duration convert(String value) {
-      return duration(value);
+  /** Throws {@link UsageException} if the value is below {@code min}. Null is accepted. */
+  public static <T extends Comparable<T>> void requireAtLeast(String option, T value, T min) {
+    if (value != null && value.compareTo(min) < 0) {
+      throw new UsageException("%s must be at least %s, but is %s", option, text(min), text(value));
     }
   }
 
-  /** For picocli: {@code 131072}, {@code 128k}, {@code 1g}. */
+  /** Throws {@link UsageException} if the value is outside the closed range. Null is accepted. */
+  public static <T extends Comparable<T>> void requireInRange(
+      String option, T value, T min, T max) {
+    if (value != null && (value.compareTo(min) < 0 || value.compareTo(max) > 0)) {
+      throw new UsageException(
+          "%s must be between %s and %s, but is %s", option, text(min), text(max), text(value));
+    }
+  }
+
+  /** Formats a value the way a user would type it. */
+  static String text(Object value) {
+    if (!(value instanceof Duration duration)) {
+      return value.toString();
+    }
+    if (duration.isZero()) {
+      return "0";
+    }
+    if (duration.toMillisPart() != 0) {
+      return duration.toMillis() + "ms";
+    }
+    if (duration.toSecondsPart() != 0) {
+      return duration.toSeconds() + "s";
+    }
+    return duration.toMinutesPart() != 0 ? duration.toMinutes() + "m" : duration.toHours() + "h";
+  }
+
+  /** Converts a size to bytes. */
   public static final class BytesConverter implements ITypeConverter<Long> {
     @Override
-    public Long convert(String value) {
-      return bytes(value);
+    public Long convert(String text) {
+      return bytes(text);
+    }
+  }
+
+  /** Converts a percentage such as {@code 0.5%} to a number from 0 to 100. */
+  public static final class PercentConverter implements ITypeConverter<Double> {
+    @Override
+    public Double convert(String text) {
+      double percent = Double.parseDouble(match(PERCENT, text, "a percentage such as 1%").group(1));
+      if (percent > 100) {
+        throw new TypeConversionException("'" + text + "' is above 100%");
+      }
+      return percent;
     }
   }
 }

@@ -8,10 +8,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.Locale;
 
 /**
- * A buffered stream that remembers why it failed: a {@link PrintStream} only knows that it did, and
- * a full disk must not pass for a pipe whose reader has seen enough.
- *
- * <p>Threads: any.
+ * A buffered stream that remembers its first I/O error. {@link PrintStream} keeps only a flag,
+ * which cannot distinguish a full disk from a closed pipe. Thread-safe.
  */
 final class StandardOutput extends PrintStream {
   private static final int BUFFER_BYTES = 64 * 1024;
@@ -27,7 +25,7 @@ final class StandardOutput extends PrintStream {
     this.target = target;
   }
 
-  /** The first failure; null if there was none, or if the reader of a pipe has gone. */
+  /** Returns the first error, or null if there was none or the pipe was merely closed. */
   IOException failure() {
     IOException failure = target.failure;
     boolean closedPipe =
@@ -52,7 +50,7 @@ final class StandardOutput extends PrintStream {
     @Override
     public void write(byte[] bytes, int offset, int length) throws IOException {
       if (failure != null) {
-        // What was lost leaves a hole; nothing may stand behind it once there is room again.
+        // Keep failing even if the disk has space again, or the output would have a hole.
         throw new IOException(failure);
       }
       try {

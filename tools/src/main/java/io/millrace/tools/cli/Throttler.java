@@ -4,17 +4,14 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Due times of an even rate: record n is due at start + n / rate.
- *
- * <p>Two uses: {@link #await} for traffic, which forgives a long stall instead of sending a burst,
- * and {@link #awaitOpenLoop} for measuring, which does not, so that a stall shows as latency
- * (coordinated omission would hide it).
+ * Limits a loop to a constant rate: record n is due n / rate seconds after the start. Not
+ * thread-safe.
  */
 public final class Throttler {
   private static final long NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_CATCH_UP_NANOS = NANOS_PER_SECOND;
 
-  /** Waits until a point of {@link System#nanoTime}. */
+  /** Waits until {@link System#nanoTime} reaches the given value. */
   interface Sleeper {
     void sleepUntil(long nanoTime) throws InterruptedException;
   }
@@ -25,9 +22,7 @@ public final class Throttler {
   private long base;
   private long sent;
 
-  /**
-   * @param perSecond 0: never wait
-   */
+  /** Creates a throttler. A rate of 0 means unlimited. */
   public Throttler(double perSecond) {
     this(perSecond, System::nanoTime, Throttler::sleepUntil);
   }
@@ -39,9 +34,7 @@ public final class Throttler {
     this.base = clock.getAsLong();
   }
 
-  /**
-   * Waits for the next record's turn; after a stall of more than a second the schedule restarts.
-   */
+  /** Waits until the next record is due. A long stall restarts the schedule, to avoid a burst. */
   public void await() throws InterruptedException {
     if (nanosPerRecord == 0) {
       return;
@@ -57,7 +50,11 @@ public final class Throttler {
     sent++;
   }
 
-  /** Waits for the next record's turn and returns when it was due; without a rate: now. */
+  /**
+   * Waits until the next record is due and returns its due time, or the current time if the rate is
+   * unlimited. The schedule never restarts, so latency measured from the due time includes stalls
+   * (no coordinated omission).
+   */
   public long awaitOpenLoop() throws InterruptedException {
     if (nanosPerRecord == 0) {
       return clock.getAsLong();

@@ -1,13 +1,16 @@
 package io.millrace.tools.cli;
 
-/**
- * The options do not make sense; the message is the one line that the user sees. Exit code 2,
- * nothing was done.
- */
+import java.util.Locale;
+
+/** The command line is invalid. The message is shown to the user, and the exit code is 2. */
 public final class UsageException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
-  public UsageException(String line) {
-    super(line);
+  public UsageException(String message) {
+    super(message);
+  }
+
+  public UsageException(String format, Object... arguments) {
+    super(String.format(Locale.ROOT, format, arguments));
   }
 }

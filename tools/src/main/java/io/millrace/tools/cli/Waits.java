@@ -2,26 +2,32 @@ package io.millrace.tools.cli;
 
 import java.time.Duration;
 
-/** Bounded waits for something outside this process that sends no signal. */
+/** Polls for conditions that offer no notification, such as the state of another process. */
 public final class Waits {
   private static final long POLL_MILLIS = 20;
 
-  /** A check that may look at files or processes. */
-  public interface Check<E extends Exception> {
+  private Waits() {}
+
+  /** A condition whose evaluation may block or throw. */
+  public interface Condition<E extends Exception> {
     boolean holds() throws E, InterruptedException;
   }
 
-  private Waits() {}
-
-  /** Returns whether the check held before the time was over. */
-  public static <E extends Exception> boolean until(Duration limit, Check<E> check)
+  /** Waits until the condition holds. Returns false on timeout. */
+  public static <E extends Exception> boolean until(Duration timeout, Condition<E> condition)
       throws E, InterruptedException {
-    long deadline = System.nanoTime() + limit.toNanos();
-    while (!check.holds()) {
+    return until(timeout, POLL_MILLIS, condition);
+  }
+
+  /** Checks the condition every {@code pollMillis} until it holds. Returns false on timeout. */
+  public static <E extends Exception> boolean until(
+      Duration timeout, long pollMillis, Condition<E> condition) throws E, InterruptedException {
+    long deadline = System.nanoTime() + timeout.toNanos();
+    while (!condition.holds()) {
       if (System.nanoTime() - deadline >= 0) {
         return false;
       }
-      Thread.sleep(POLL_MILLIS);
+      Thread.sleep(pollMillis);
     }
     return true;
   }

@@ -1,10 +1,7 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** {@code millrace dlq}. */
 @Command(
@@ -19,15 +16,9 @@ import picocli.CommandLine.Spec;
       DlqRedriveCommand.class,
       DlqPurgeCommand.class
     })
-public final class DlqCommand implements Runnable {
-  @Spec private CommandSpec spec;
+public final class DlqCommand {
 
-  DlqCommand(MillraceCommand root) {
+  DlqCommand(CommandContext context) {
     // Its subcommands ask for the root themselves.
-  }
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command of dlq is missing");
   }
 }

@@ -1,8 +1,8 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
@@ -16,17 +16,17 @@ import picocli.CommandLine.Mixin;
     name = "list",
     description = "List the dead-letter topics; open letters are those not redriven or purged.")
 final class DlqListCommand implements Callable<Integer> {
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
-  DlqListCommand(MillraceCommand root) {
-    this.root = root;
+  DlqListCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       var rows = new Rows(List.of("topic", "open", "stored"));
       for (String topic : Calls.await(client.admin().listTopics(), connect.requestTimeout())) {
         if (topic.endsWith(DeadLetters.SUFFIX)) {
@@ -34,9 +34,9 @@ final class DlqListCommand implements Callable<Integer> {
           rows.add(topic, letters.open(), letters.stored());
         }
       }
-      root.output().rows(rows);
+      context.output().rows(rows);
       if (rows.lines().isEmpty()) {
-        root.output().message("no dead letters");
+        context.output().message("no dead letters");
       }
     }
     return ExitCodes.OK;

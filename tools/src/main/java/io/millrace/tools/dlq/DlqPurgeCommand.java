@@ -2,8 +2,8 @@ package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import java.util.LinkedHashMap;
@@ -24,7 +24,7 @@ import picocli.CommandLine.Option;
 final class DlqPurgeCommand implements Callable<Integer> {
   private static final int MARK_EVERY = 500;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -33,15 +33,15 @@ final class DlqPurgeCommand implements Callable<Integer> {
   @Option(names = "--dry-run", description = "Say how many it would be, and change nothing")
   private boolean dryRun;
 
-  DlqPurgeCommand(MillraceCommand root) {
-    this.root = root;
+  DlqPurgeCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
     DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
     String topic = options.topic();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
       boolean all = selection.isAll();
       long purged = all ? letters.open() : mark(letters, selection);
@@ -55,7 +55,7 @@ final class DlqPurgeCommand implements Callable<Integer> {
       fields.put("topic", topic);
       fields.put(dryRun ? "wouldPurge" : "purged", purged);
       fields.put("open", new DeadLetters(client, topic, connect.requestTimeout()).open());
-      root.output().fields(fields);
+      context.output().fields(fields);
     }
     return ExitCodes.OK;
   }

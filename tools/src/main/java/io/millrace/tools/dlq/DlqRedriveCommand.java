@@ -2,8 +2,8 @@ package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.UsageException;
@@ -29,7 +29,7 @@ import picocli.CommandLine.Option;
 final class DlqRedriveCommand implements Callable<Integer> {
   private static final long MIN_RETURNED = 5;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -54,8 +54,8 @@ final class DlqRedriveCommand implements Callable<Integer> {
   @Option(names = "--dry-run", description = "Say what would be sent where, and send nothing")
   private boolean dryRun;
 
-  DlqRedriveCommand(MillraceCommand root) {
-    this.root = root;
+  DlqRedriveCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -70,7 +70,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
     }
     DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
     String topic = options.topic();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
       var plan = new Redrive.Plan(selection, rate, stopAt / 100, MIN_RETURNED);
       var redrive = new Redrive(client, letters, plan, connect.requestTimeout());
@@ -78,7 +78,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
         dryRun(letters, plan, redrive);
         return ExitCodes.OK;
       }
-      Redrive.Result result = redrive.run(root.progress());
+      Redrive.Result result = redrive.run(context.progress());
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("topic", topic);
       fields.put("redriven", result.sent());
@@ -87,9 +87,10 @@ final class DlqRedriveCommand implements Callable<Integer> {
       List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client, result);
       fields.put("groupsWithoutMembers", emptyGroups);
       fields.put("open", new DeadLetters(client, topic, connect.requestTimeout()).open());
-      root.output().fields(fields);
+      context.output().fields(fields);
       if (!emptyGroups.isEmpty()) {
-        root.output()
+        context
+            .output()
             .message(
                 "the letters wait in "
                     + String.join(", ", result.targets())
@@ -132,6 +133,6 @@ final class DlqRedriveCommand implements Callable<Integer> {
     fields.put("topic", letters.topic());
     fields.put("wouldRedrive", count[0]);
     targets.forEach((target, letterCount) -> fields.put("to " + target, letterCount));
-    root.output().fields(fields);
+    context.output().fields(fields);
   }
 }

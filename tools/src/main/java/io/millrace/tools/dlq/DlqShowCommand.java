@@ -5,10 +5,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -25,7 +24,7 @@ final class DlqShowCommand implements Callable<Integer> {
   private static final int MAX_VALUE_CHARS = 80;
   private static final int DEFAULT_LIMIT = 20;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -34,14 +33,14 @@ final class DlqShowCommand implements Callable<Integer> {
   @Option(names = "--stack", description = "With the stack of the last failure")
   private boolean stack;
 
-  DlqShowCommand(MillraceCommand root) {
-    this.root = root;
+  DlqShowCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
     DeadLetterOptions.Selection selection = options.selection(DEFAULT_LIMIT);
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       DeadLetters letters = new DeadLetters(client, options.topic(), connect.requestTimeout());
       var columns =
           new ArrayList<>(
@@ -56,7 +55,7 @@ final class DlqShowCommand implements Callable<Integer> {
                   "lastFailure",
                   "reason"));
       // Many lines are no cell of a table; they stand below it.
-      boolean stacksBelowTable = stack && root.output().format() == Output.Format.table;
+      boolean stacksBelowTable = stack && context.output().isTable();
       var stacks = new LinkedHashMap<String, String>();
       if (stack && !stacksBelowTable) {
         columns.add("stack");
@@ -71,9 +70,9 @@ final class DlqShowCommand implements Callable<Integer> {
             }
             return true;
           });
-      root.output().rows(rows);
-      stacks.forEach((letter, text) -> root.output().message("\n" + letter + "  " + text));
-      root.output().message(rows.lines().size() + " of " + letters.open() + " open letters");
+      context.output().rows(rows);
+      stacks.forEach((letter, text) -> context.output().message("\n" + letter + "  " + text));
+      context.output().message(rows.lines().size() + " of " + letters.open() + " open letters");
     }
     return ExitCodes.OK;
   }

@@ -8,10 +8,9 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.BrokerWatch;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Quantities;
@@ -59,7 +58,7 @@ public final class LoadCommand implements Callable<Integer> {
   private static final long INTERRUPT_GRACE_MILLIS = 10_000;
   private static final long STOP_MILLIS = 300;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
   @Mixin private ProducerOptions producerOptions;
@@ -105,7 +104,6 @@ public final class LoadCommand implements Callable<Integer> {
   @Option(
       names = "--duration",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "How long to send. Default: until Ctrl-C")
   private Duration duration;
 
@@ -113,18 +111,17 @@ public final class LoadCommand implements Callable<Integer> {
       names = "--drain-timeout",
       paramLabel = "TIME",
       defaultValue = "60s",
-      converter = Quantities.DurationConverter.class,
       description = "How long the reading of the rest may take at the end. Default: 60s")
   private Duration drainTimeout;
 
-  LoadCommand(MillraceCommand root) {
-    this.root = root;
+  LoadCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
     requireSense();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       List<TopicPartition> partitions = ensureTopic(client.admin());
       Map<Integer, Long> starts = ends(client.admin(), partitions);
       var records =
@@ -136,12 +133,11 @@ public final class LoadCommand implements Callable<Integer> {
       starts.forEach(verifier::startsAt);
       var run = new LoadRun(records, verifier, keys, rate);
       var watch = new BrokerWatch(() -> client.admin().describeCluster(), Instant::now);
-      var report = new LoadReport(root, run, verifier, watch, verify);
-      try (var interrupts = new Interrupts(root, run::interrupt, INTERRUPT_GRACE_MILLIS)) {
-        traffic(client, run, report, partitions, starts);
-        report.end();
-        return report.good() ? ExitCodes.OK : ExitCodes.FAILED;
-      }
+      var report = new LoadReport(context, run, verifier, watch, verify);
+      context.onSignal(run::interrupt, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+      traffic(client, run, report, partitions, starts);
+      report.end();
+      return report.good() ? ExitCodes.OK : ExitCodes.FAILED;
     }
   }
 

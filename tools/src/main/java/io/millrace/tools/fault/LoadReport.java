@@ -1,7 +1,7 @@
 package io.millrace.tools.fault;
 
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.BrokerWatch;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
@@ -12,7 +12,7 @@ import java.util.List;
 final class LoadReport {
   private static final int SECONDS_PER_MINUTE = 60;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
   private final LoadRun run;
   private final LoadVerifier verifier;
   private final BrokerWatch watch;
@@ -22,8 +22,12 @@ final class LoadReport {
   private long lastAcked;
 
   LoadReport(
-      MillraceCommand root, LoadRun run, LoadVerifier verifier, BrokerWatch watch, boolean verify) {
-    this.root = root;
+      CommandContext context,
+      LoadRun run,
+      LoadVerifier verifier,
+      BrokerWatch watch,
+      boolean verify) {
+    this.context = context;
     this.run = run;
     this.verifier = verifier;
     this.watch = watch;
@@ -32,7 +36,7 @@ final class LoadReport {
 
   /** From now on something else than sending goes on. */
   void phase(String words) {
-    root.progress().step(clock(System.nanoTime()) + "  " + words);
+    context.progress().step(clock(System.nanoTime()) + "  " + words);
   }
 
   /** Printed as lines, not overwritten: the history of a failure is what one wants to see. */
@@ -79,7 +83,7 @@ final class LoadReport {
     if (!watch.silence().isEmpty()) {
       line.append("  |  ").append(watch.silence());
     }
-    root.progress().step(line.toString());
+    context.progress().step(line.toString());
   }
 
   private static void append(StringBuilder line, Violation violation, long count) {
@@ -88,7 +92,7 @@ final class LoadReport {
   }
 
   void trouble(String text) {
-    root.progress().step(clock(System.nanoTime()) + "  " + text);
+    context.progress().step(clock(System.nanoTime()) + "  " + text);
   }
 
   private String clock(long now) {
@@ -141,7 +145,7 @@ final class LoadReport {
       verifier.examples().forEach(rows::add);
       fields.put("examples", rows);
     }
-    root.output().fields(fields);
+    context.output().fields(fields);
   }
 
   private String verdict(LoadVerifier.Counts counts) {

@@ -6,8 +6,8 @@ import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -21,11 +21,8 @@ import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** {@code millrace group ...}. */
 @Command(
@@ -38,14 +35,7 @@ import picocli.CommandLine.Spec;
       ResetCommand.class,
       GroupCommand.Delete.class
     })
-public final class GroupCommand implements Runnable {
-
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'group'");
-  }
+public final class GroupCommand {
 
   static String phase(GroupPhase phase) {
     return switch (phase) {
@@ -80,18 +70,18 @@ public final class GroupCommand implements Runnable {
 
   @Command(name = "list", description = "List the groups, with their members and lag.")
   static final class ListGroups implements Callable<Integer> {
-    private final MillraceCommand root;
+    private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
-    ListGroups(MillraceCommand root) {
-      this.root = root;
+    ListGroups(CommandContext context) {
+      this.context = context;
     }
 
     @Override
     public Integer call() throws InterruptedException {
       GroupAdmin.Listing listing;
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         listing = Calls.await(client.admin().groups().list(), connect.requestTimeout());
       }
       var rows =
@@ -117,7 +107,7 @@ public final class GroupCommand implements Runnable {
             group.lagMillis(),
             group.retentionLeftMillis() < 0 ? null : group.retentionLeftMillis());
       }
-      root.output().rows(rows);
+      context.output().rows(rows);
       failIfIncomplete(listing.brokerErrors());
       return ExitCodes.OK;
     }
@@ -127,21 +117,21 @@ public final class GroupCommand implements Runnable {
       name = "describe",
       description = "Show members, committed offsets, claims and lag of a group.")
   static final class Describe implements Callable<Integer> {
-    private final MillraceCommand root;
+    private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
     @Parameters(paramLabel = "GROUP", description = "Name of the group")
     private String group;
 
-    Describe(MillraceCommand root) {
-      this.root = root;
+    Describe(CommandContext context) {
+      this.context = context;
     }
 
     @Override
     public Integer call() throws InterruptedException {
       GroupAdmin.Description description;
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         description =
             Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
       }
@@ -160,7 +150,7 @@ public final class GroupCommand implements Runnable {
         fields.put("notes", notes(description.membership().getMembersList()));
       }
       fields.put("partitions", partitions(description.partitions()));
-      root.output().fields(fields);
+      context.output().fields(fields);
       failIfIncomplete(description);
       return ExitCodes.OK;
     }
@@ -253,7 +243,7 @@ public final class GroupCommand implements Runnable {
         "Refused while it has members, which are named; --force removes and fences them."
       })
   static final class Delete implements Callable<Integer> {
-    private final MillraceCommand root;
+    private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
@@ -263,13 +253,13 @@ public final class GroupCommand implements Runnable {
     @Option(names = "--force", description = "Also if it has members: they are fenced")
     private boolean force;
 
-    Delete(MillraceCommand root) {
-      this.root = root;
+    Delete(CommandContext context) {
+      this.context = context;
     }
 
     @Override
     public Integer call() throws InterruptedException {
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         GroupAdmin groups = client.admin().groups();
         // A name that nobody knows is a slip of the pen.
         GroupAdmin.Description description =
@@ -280,9 +270,10 @@ public final class GroupCommand implements Runnable {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("deleted", group);
         fields.put("partitions", partitions);
-        root.output().fields(fields);
+        context.output().fields(fields);
         if (members > 0) {
-          root.output()
+          context
+              .output()
               .message(
                   "it had "
                       + Formats.count(members, "member")

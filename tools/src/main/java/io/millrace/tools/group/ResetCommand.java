@@ -6,8 +6,8 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
@@ -37,7 +37,7 @@ import picocli.CommandLine.Parameters;
     })
 final class ResetCommand implements Callable<Integer> {
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -83,8 +83,8 @@ final class ResetCommand implements Callable<Integer> {
   @ArgGroup(multiplicity = "1")
   private Target target;
 
-  ResetCommand(MillraceCommand root) {
-    this.root = root;
+  ResetCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -98,7 +98,7 @@ final class ResetCommand implements Callable<Integer> {
                   + " needs --partition: each partition has its own offsets");
     }
     OffsetSpec spec = spec();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Duration timeout = connect.requestTimeout();
       Map<TopicPartition, Long> targetOffsets = targetOffsets(client.admin(), spec, timeout);
       GroupAdmin groups = client.admin().groups();
@@ -109,10 +109,11 @@ final class ResetCommand implements Callable<Integer> {
       targetOffsets
           .keySet()
           .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
-      root.output().rows(rows);
+      context.output().rows(rows);
       if (before.brokerErrors().isEmpty()
           && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
-        root.progress()
+        context
+            .progress()
             .step("there was no group " + group + " before; its first consumer begins here");
       }
     }

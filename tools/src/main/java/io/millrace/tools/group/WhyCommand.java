@@ -10,8 +10,8 @@ import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -36,20 +36,20 @@ final class WhyCommand implements Callable<Integer> {
 
   private static final int READ_MILLIS = 5000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
   @Parameters(paramLabel = "GROUP", description = "Name of the group")
   private String group;
 
-  WhyCommand(MillraceCommand root) {
-    this.root = root;
+  WhyCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       GroupAdmin.Description description =
           Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
       var rows = new Rows(List.of("topic", "partition", "lagRecords", "reason"));
@@ -60,7 +60,7 @@ final class WhyCommand implements Callable<Integer> {
             each.hasError() ? null : each.getLagRecords(),
             String.join("; ", reasons(client, description, each)));
       }
-      root.output().rows(rows);
+      context.output().rows(rows);
       printDeadLetters(client, description.partitions());
       GroupCommand.failIfIncomplete(description);
     }
@@ -79,7 +79,8 @@ final class WhyCommand implements Callable<Integer> {
     for (String topic : topics) {
       long open = new DeadLetters(client, topic, connect.requestTimeout()).open();
       if (open > 0) {
-        root.output()
+        context
+            .output()
             .message(Formats.count(open, "dead letter") + " in " + topic + ": dlq show " + topic);
       }
     }

@@ -1,338 +1,166 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.admin.Admin;
+import io.millrace.client.MillraceClient;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterFile.Member;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Quantities;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.concurrent.Callable;
+import java.util.Optional;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
-/** {@code millrace cluster ...}: brokers on this machine, each a process of its own. */
+/** {@code millrace cluster}. Each annotated method is a subcommand. */
 @Command(
     name = "cluster",
-    description = "Run brokers on this machine, each as a process of its own.",
-    subcommands = {
-      UpCommand.class,
-      ClusterCommand.Down.class,
-      StatusCommand.class,
-      ClusterCommand.Stop.class,
-      ClusterCommand.Kill.class,
-      ClusterCommand.Start.class,
-      ClusterCommand.Pause.class,
-      ClusterCommand.Resume.class,
-      ClusterCommand.Wipe.class,
-      ClusterCommand.Add.class,
-      ClusterCommand.Remove.class,
-      FaultCommands.Isolate.class,
-      FaultCommands.Split.class,
-      FaultCommands.OneWay.class,
-      FaultCommands.Slow.class,
-      FaultCommands.Heal.class
-    })
-public final class ClusterCommand implements Runnable {
-  static final String START_LIMIT = "60s";
-  private static final String STOP_LIMIT = "30s";
+    description = "Run a cluster of broker processes on this machine.",
+    subcommands = {UpCommand.class, StatusCommand.class})
+public final class ClusterCommand {
+  private final CommandContext context;
 
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'cluster'");
+  /** The broker that a subcommand acts on. */
+  public static final class BrokerId {
+    @Parameters(paramLabel = "N", description = "Broker ID, as shown by cluster status.")
+    public int id;
   }
 
-  /** The home is that of the root's options, read when the command runs. */
-  abstract static class Local implements Callable<Integer> {
-    final MillraceCommand root;
-
-    Local(MillraceCommand root) {
-      this.root = root;
-    }
-
-    LocalCluster cluster() {
-      return LocalCluster.open(root.home());
-    }
-
-    void say(String sentence) {
-      root.progress().step(sentence);
-    }
-  }
-
-  /** A command about one broker. */
-  abstract static class OneBroker extends Local {
-    @Parameters(paramLabel = "N", description = "Number of the broker, as in cluster status")
-    int broker;
-
-    OneBroker(MillraceCommand root) {
-      super(root);
-    }
-  }
-
-  @Command(
-      name = "down",
-      description = "Stop all brokers cleanly: they hand over what they lead, then end.")
-  static final class Down extends Local {
+  static final class StartTimeout {
     @Option(
         names = "--timeout",
         paramLabel = "TIME",
-        defaultValue = STOP_LIMIT,
-        converter = Quantities.DurationConverter.class,
-        description =
-            "After this time a broker that still runs is killed; that loses nothing that was"
-                + " acknowledged. Default: ${DEFAULT-VALUE}")
-    private Duration timeout;
+        defaultValue = "60s",
+        description = "Time to wait for startup. Default: ${DEFAULT-VALUE}")
+    Duration value;
+  }
 
-    Down(MillraceCommand root) {
-      super(root);
-    }
+  static final class StopTimeout {
+    @Option(
+        names = "--timeout",
+        paramLabel = "TIME",
+        defaultValue = "30s",
+        description = "Time to wait for shutdown. Default: ${DEFAULT-VALUE}")
+    Duration value;
+  }
 
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      List<Integer> killed = cluster().down(timeout, root.progress());
-      if (killed.isEmpty()) {
-        say("the cluster is down");
-        return ExitCodes.OK;
-      }
+  ClusterCommand(CommandContext context) {
+    this.context = context;
+  }
+
+  @Command(name = "down", description = "Stop all brokers, and kill any that exceed the timeout.")
+  void down(@Mixin StopTimeout timeout) throws IOException, InterruptedException {
+    List<Integer> killed = cluster().down(timeout.value);
+    if (!killed.isEmpty()) {
       throw new CommandException(
-          "the cluster is down, but "
-              + Formats.brokers(killed)
-              + " did not stop in "
-              + Formats.millis(timeout.toMillis())
-              + " and had to be killed");
+          "the cluster is down, but %s had to be killed after %s",
+          Formats.brokers(killed), Formats.duration(timeout.value));
     }
+    context.progress().step("the cluster is down");
   }
 
-  @Command(
-      name = "stop",
-      description = "Stop one broker cleanly: it hands over what it leads, then ends.")
-  static final class Stop extends OneBroker {
-    @Option(
-        names = "--timeout",
-        paramLabel = "TIME",
-        defaultValue = STOP_LIMIT,
-        converter = Quantities.DurationConverter.class,
-        description =
-            "How long to wait; the broker goes on stopping after that. Default: ${DEFAULT-VALUE}")
-    private Duration timeout;
-
-    Stop(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      cluster().stop(broker, timeout);
-      say(
-          "broker "
-              + broker
-              + " stopped; start it again with: bin/millrace cluster start "
-              + broker);
-      return ExitCodes.OK;
-    }
+  @Command(name = "start", description = "Start a broker and wait until it is ready.")
+  void start(@Mixin BrokerId broker, @Mixin StartTimeout timeout)
+      throws IOException, InterruptedException {
+    cluster().start(broker.id, timeout.value, context.progress());
   }
 
-  @Command(name = "kill", description = "End a broker at once (SIGKILL), as a crash would.")
-  static final class Kill extends OneBroker {
-    Kill(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      cluster().kill(broker);
-      say(
-          "broker "
-              + broker
-              + " killed; start it again with: bin/millrace cluster start "
-              + broker);
-      return ExitCodes.OK;
-    }
+  @Command(name = "stop", description = "Stop a broker cleanly, transferring its leaderships.")
+  void stop(@Mixin BrokerId broker, @Mixin StopTimeout timeout)
+      throws IOException, InterruptedException {
+    cluster().broker(broker.id).stop(timeout.value);
+    report(broker.id, "stopped", "start");
   }
 
-  @Command(name = "start", description = "Start a broker that does not run, and wait for it.")
-  static final class Start extends OneBroker {
-    @Option(
-        names = "--timeout",
-        paramLabel = "TIME",
-        defaultValue = START_LIMIT,
-        converter = Quantities.DurationConverter.class,
-        description = "How long the start may take. Default: ${DEFAULT-VALUE}")
-    private Duration timeout;
-
-    Start(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      cluster().start(broker, timeout, root.progress());
-      return ExitCodes.OK;
-    }
+  @Command(name = "kill", description = "Kill a broker with SIGKILL to simulate a crash.")
+  void kill(@Mixin BrokerId broker) throws IOException, InterruptedException {
+    cluster().broker(broker.id).kill();
+    report(broker.id, "killed", "start");
   }
 
-  @Command(name = "pause", description = "Freeze a broker (SIGSTOP), as a long pause would.")
-  static final class Pause extends OneBroker {
-    Pause(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      cluster().pause(broker);
-      say("broker " + broker + " paused; let it go on with: bin/millrace cluster resume " + broker);
-      return ExitCodes.OK;
-    }
+  @Command(name = "pause", description = "Suspend a broker with SIGSTOP to simulate a long pause.")
+  void pause(@Mixin BrokerId broker) throws IOException, InterruptedException {
+    cluster().broker(broker.id).pause();
+    report(broker.id, "paused", "resume");
   }
 
-  @Command(name = "resume", description = "Let a paused broker go on (SIGCONT).")
-  static final class Resume extends OneBroker {
-    Resume(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      cluster().resume(broker);
-      say("broker " + broker + " goes on");
-      return ExitCodes.OK;
-    }
+  @Command(name = "resume", description = "Resume a paused broker with SIGCONT.")
+  void resume(@Mixin BrokerId broker) throws IOException, InterruptedException {
+    cluster().broker(broker.id).resume();
+    context.progress().step("broker %d resumed", broker.id);
   }
 
   @Command(
       name = "wipe",
       description = {
-        "Delete all that a stopped broker has, as the loss of its disk would.",
-        "After its next start the others give it everything anew, where a majority of them has it."
+        "Delete a stopped broker's data to simulate the loss of its disk.",
+        "At its next start, it resyncs every partition that still has a majority."
       })
-  static final class Wipe extends OneBroker {
-    Wipe(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException {
-      cluster().wipe(broker);
-      say(
-          "broker "
-              + broker
-              + " is empty; it is made anew by: bin/millrace cluster start "
-              + broker);
-      return ExitCodes.OK;
-    }
+  void wipe(@Mixin BrokerId broker) throws IOException {
+    cluster().wipe(broker.id);
+    report(broker.id, "wiped", "start");
   }
 
   @Command(
       name = "add",
       description = {
-        "Add one broker to the running cluster.",
-        "It gets new partitions from then on; old ones move to it with: bin/millrace partition"
-            + " reassign --rebalance --apply"
+        "Add a broker to the running cluster.",
+        "Move existing partitions to it with: bin/millrace partition reassign --rebalance --apply"
       })
-  static final class Add extends Local {
-    @Option(
-        names = "--port",
-        paramLabel = "PORT",
-        description = "Its port. Default: the one after the highest port of the cluster")
-    private Integer port;
-
-    @Option(
-        names = "--timeout",
-        paramLabel = "TIME",
-        defaultValue = START_LIMIT,
-        converter = Quantities.DurationConverter.class,
-        description = "How long the start may take. Default: ${DEFAULT-VALUE}")
-    private Duration timeout;
-
-    Add(MillraceCommand root) {
-      super(root);
-    }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      int added = cluster().add(port, timeout, root.progress());
-      var fields = new LinkedHashMap<String, Object>();
-      fields.put("broker", added);
-      fields.put("address", LocalCluster.open(root.home()).file().member(added).address());
-      root.output().fields(fields);
-      return ExitCodes.OK;
-    }
+  void add(
+      @Option(names = "--port", paramLabel = "PORT", description = "Default: the highest port + 1")
+          Integer port,
+      @Mixin StartTimeout timeout)
+      throws IOException, InterruptedException {
+    LocalCluster cluster = cluster();
+    Member added = cluster.add(port);
+    context.progress().step("added broker %d; starting it", added.id());
+    cluster.start(added.id(), timeout.value, context.progress());
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("broker", added.id());
+    fields.put("address", added.address());
+    context.output().fields(fields);
   }
 
-  @Command(
-      name = "remove",
-      description = {
-        "Stop a broker that was decommissioned, and take it out of the cluster.",
-        "Its files are kept beside those of the cluster."
-      })
-  static final class Remove extends OneBroker {
-    @Option(
-        names = "--timeout",
-        paramLabel = "TIME",
-        defaultValue = STOP_LIMIT,
-        converter = Quantities.DurationConverter.class,
-        description = "How long the stop may take. Default: ${DEFAULT-VALUE}")
-    private Duration timeout;
-
-    Remove(MillraceCommand root) {
-      super(root);
+  @Command(name = "remove", description = "Remove a decommissioned broker, keeping its files.")
+  void remove(@Mixin BrokerId broker, @Mixin StopTimeout timeout)
+      throws IOException, InterruptedException {
+    int id = broker.id;
+    LocalCluster cluster = cluster();
+    BrokerProcess process = cluster.broker(id);
+    ClusterView view = ClusterProbe.await(cluster, timeout.value, ClusterView::metadataProblems);
+    Optional<BrokerInfo> registration = view.registration(id);
+    if (registration.isPresent() && !ClusterView.isDrained(registration.get())) {
+      throw new CommandException(
+          "broker %d is still in use; first run: bin/millrace broker decommission %d", id, id);
     }
-
-    @Override
-    public Integer call() throws IOException, InterruptedException {
-      LocalCluster cluster = cluster();
-      cluster.file().member(broker);
-      cluster.requireRunning();
-      List<String> others =
-          cluster.file().brokers().stream()
-              .filter(member -> member.id() != cluster.file().member(broker).id())
-              .map(ClusterFile.Member::address)
-              .toList();
-      try (var client = ConnectOptions.connect(others, timeout)) {
-        BrokerInfo info = describe(client.admin());
-        if (info != null
-            && (!info.getDraining() || info.getReplicas() > 0 || info.getMetadataVoter())) {
-          throw new CommandException(
-              "broker "
-                  + broker
-                  + " has "
-                  + Formats.count(info.getReplicas(), "replica")
-                  + (info.getMetadataVoter() ? " and a vote in the metadata group" : "")
-                  + "; move them away first: bin/millrace broker decommission "
-                  + broker);
-        }
-        if (cluster.pid(broker).isPresent()) {
-          cluster.stop(broker, timeout);
-        }
-        if (info != null) {
-          Calls.await(
-              client.admin().decommission(broker, DecommissionAction.DECOMMISSION_FORGET), timeout);
-        }
+    if (!process.isDown()) {
+      process.stop(timeout.value);
+    }
+    if (registration.isPresent()) {
+      try (MillraceClient client = cluster.connect(timeout.value)) {
+        Calls.await(
+            client.admin().decommission(id, DecommissionAction.DECOMMISSION_FORGET), timeout.value);
       }
-      say("broker " + broker + " is removed; its files are in " + cluster.forget(broker));
-      return ExitCodes.OK;
     }
+    Path archive = cluster.remove(id);
+    context.progress().step("broker %d removed; its files are in %s", id, archive);
+  }
 
-    private BrokerInfo describe(Admin admin) throws InterruptedException {
-      int answering = Calls.await(admin.describeCluster(), timeout).respondingBroker();
-      return Calls.await(admin.brokerMetadata(answering), timeout).getBrokersList().stream()
-          .filter(each -> each.getId() == broker)
-          .findFirst()
-          .orElse(null);
-    }
+  private LocalCluster cluster() {
+    return LocalCluster.open(context.home());
+  }
+
+  private void report(int id, String state, String next) {
+    context
+        .progress()
+        .step("broker %d %s; %s it with: bin/millrace cluster %s %d", id, state, next, next, id);
   }
 }

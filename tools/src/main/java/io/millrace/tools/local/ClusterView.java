@@ -1,413 +1,233 @@
 package io.millrace.tools.local;
 
+import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.FlowFaults;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.protocol.message.RefillStatus;
-import io.millrace.protocol.message.ReplicaHealth;
-import io.millrace.protocol.message.ReplicaRole;
+import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/**
- * What the brokers of a cluster report, put side by side: who leads what, how far each partition
- * is, and what is wrong with it. Pure: made from reports, asks nobody.
- */
+/** The state of a cluster, assembled from one round of responses. Performs no I/O. */
 final class ClusterView {
-  private static final String METADATA_GROUP = "(metadata)";
-  private static final List<String> PARTITION_COLUMNS =
-      List.of(
-          "topic",
-          "partition",
-          "leader",
-          "term",
-          "replicas",
-          "logEnd",
-          "committedEnd",
-          "lag",
-          "health");
+  /** The metadata group is listed as a partition with this name, which no topic can have. */
+  static final String METADATA = "(metadata)";
+
+  /** A broker to query. Brokers on other machines are assumed to be running. */
+  record Broker(int id, String address, ProcessState state) {}
+
+  /** A network fault that {@code broker} injects in one direction of a link. */
+  record Fault(int broker, int from, int to, FlowFaults flow) {}
+
+  private final List<Broker> brokers;
+  private final Map<Integer, BrokerStatusResponse> statuses;
+  private final Map<Integer, MetadataResponse> metadataByBroker;
+  private final Map<Integer, String> errors;
+  private final ClusterView baseline;
+  private final MetadataResponse metadata;
+  private final Map<String, Map<Integer, RaftGroupView>> groups = new TreeMap<>();
 
   /**
-   * A broker and what it said.
+   * Creates a view. All maps are keyed by broker ID.
    *
-   * @param report null when it did not answer; {@code note} then says why
-   * @param note what is wrong with it and what to do; null: nothing
+   * @param errors why a broker's status or metadata is missing
+   * @param baseline an earlier view for {@link RaftGroupView#problems}, or null
    */
-  record BrokerReport(
-      int id,
-      String address,
-      String state,
-      Long pid,
-      Long uptimeMillis,
-      BrokerStatusResponse report,
-      String note) {}
+  ClusterView(
+      List<Broker> brokers,
+      Map<Integer, BrokerStatusResponse> statuses,
+      Map<Integer, MetadataResponse> metadataByBroker,
+      Map<Integer, String> errors,
+      ClusterView baseline) {
+    this.brokers = brokers;
+    this.statuses = statuses;
+    this.metadataByBroker = metadataByBroker;
+    this.errors = errors;
+    this.baseline = baseline == null ? this : baseline;
+    // An isolated broker keeps serving stale metadata, so only the newest version is trusted.
+    this.metadata =
+        metadataByBroker.values().stream()
+            .max(Comparator.comparingLong(response -> response.getContext().getMetadataIndex()))
+            .orElse(MetadataResponse.getDefaultInstance());
 
-  /** A Raft group: a partition, or with an empty topic the metadata. */
-  record Group(String topic, int partition) implements Comparable<Group> {
-    private static final Comparator<Group> ORDER =
-        Comparator.comparing(Group::topic).thenComparingInt(Group::partition);
-
-    @Override
-    public int compareTo(Group other) {
-      return ORDER.compare(this, other);
-    }
-
-    boolean isMetadata() {
-      return topic.isEmpty();
-    }
-
-    String name() {
-      return isMetadata() ? METADATA_GROUP : topic;
-    }
-  }
-
-  private record Replica(int broker, ReplicaStatus status) {}
-
-  private final List<BrokerReport> brokers;
-  private final Map<Group, List<Replica>> replicas = new TreeMap<>();
-  private final Map<Group, Set<Integer>> assigned;
-
-  /**
-   * @param assigned the brokers that should hold each group; groups that are not in it are judged
-   *     by the reports alone
-   */
-  ClusterView(List<BrokerReport> brokers, Map<Group, Set<Integer>> assigned) {
-    this.brokers = List.copyOf(brokers);
-    this.assigned = new TreeMap<>(assigned);
-    for (BrokerReport broker : brokers) {
-      if (broker.report() != null) {
-        for (ReplicaStatus status : broker.report().getReplicasList()) {
-          replicas
-              .computeIfAbsent(
-                  new Group(status.getTopic(), status.getPartition()), group -> new ArrayList<>())
-              .add(new Replica(broker.id(), status));
-        }
+    group(METADATA, 0).assign(metadata.getMetadataReplicasList());
+    for (TopicInfo topic : metadata.getTopicsList()) {
+      for (PartitionInfo partition : topic.getPartitionsList()) {
+        group(topic.getName(), partition.getPartition()).assign(partition.getReplicasList());
       }
     }
-    for (Group group : assigned.keySet()) {
-      replicas.computeIfAbsent(group, each -> new ArrayList<>());
-    }
+    statuses.forEach(this::addReplicas);
   }
 
-  /**
-   * @param forPeople the uptime in words, otherwise in milliseconds
-   */
-  Rows brokerRows(boolean forPeople) {
-    var rows =
-        new Rows(
-            List.of(
-                "broker",
-                "state",
-                "address",
-                "pid",
-                forPeople ? "uptime" : "uptimeMillis",
-                "replicas",
-                "leads",
-                "note"));
-    for (BrokerReport broker : brokers) {
-      BrokerStatusResponse report = broker.report();
-      rows.add(
-          broker.id(),
-          broker.state(),
-          broker.address(),
-          broker.pid(),
-          broker.uptimeMillis() == null || !forPeople
-              ? broker.uptimeMillis()
-              : Formats.millis(broker.uptimeMillis()),
-          report == null ? null : report.getReplicasCount(),
-          report == null
-              ? null
-              : replicas.values().stream()
-                  .map(ClusterView::leaderOf)
-                  .filter(leader -> leader != null && leader.broker() == broker.id())
-                  .count(),
-          broker.note());
-    }
-    return rows;
-  }
-
-  Rows partitionRows() {
-    var rows = new Rows(PARTITION_COLUMNS);
-    replicas.forEach((group, held) -> rows.add(partitionRow(group, held)));
-    return rows;
-  }
-
-  /** One line per direction that a broker was told to disturb, and which broker does it. */
-  Rows faultRows() {
-    var rows =
-        new Rows(
-            List.of(
-                "broker", "from", "to", "dropped", "latencyMillis", "jitterMillis", "lossPercent"));
-    for (BrokerReport broker : brokers) {
-      if (broker.report() != null) {
-        for (PeerFaults peer : broker.report().getNetworkFaultsList()) {
-          addFault(rows, broker.id(), broker.id(), peer.getBrokerId(), peer.getTo());
-          addFault(rows, broker.id(), peer.getBrokerId(), broker.id(), peer.getFrom());
-        }
+  private void addReplicas(int broker, BrokerStatusResponse status) {
+    for (ReplicaStatus replica : status.getReplicasList()) {
+      String topic = replica.getGroup().equals("meta") ? METADATA : replica.getTopic();
+      // The replicas of a topic that is being deleted have no topic name.
+      if (!topic.isEmpty()) {
+        group(topic, replica.getPartition()).add(broker, replica);
       }
     }
-    return rows;
   }
 
-  private static void addFault(Rows rows, int broker, int from, int to, FlowFaults flow) {
-    if (!flow.equals(FlowFaults.getDefaultInstance())) {
-      rows.add(
-          broker,
-          from,
-          to,
-          flow.getDropped(),
-          flow.getLatencyMillis(),
-          flow.getJitterMillis(),
-          flow.getLossPercent());
-    }
+  private RaftGroupView group(String topic, int partition) {
+    return groups
+        .computeIfAbsent(topic, name -> new TreeMap<>())
+        .computeIfAbsent(partition, number -> new RaftGroupView(topic, partition));
   }
 
-  /** As {@link #partitionRows}, of those with a problem only. */
-  Rows unhealthyRows(int most) {
-    var rows = new Rows(PARTITION_COLUMNS);
-    replicas.entrySet().stream()
-        .filter(entry -> !problems(entry.getKey(), entry.getValue()).isEmpty())
-        .limit(most)
-        .forEach(entry -> rows.add(partitionRow(entry.getKey(), entry.getValue())));
-    return rows;
+  List<Broker> brokers() {
+    return brokers;
   }
 
-  private Object[] partitionRow(Group group, List<Replica> held) {
-    Replica leader = leaderOf(held);
-    List<String> problems = problems(group, held);
-    return new Object[] {
-      group.name(),
-      group.partition(),
-      leader == null ? null : leader.broker(),
-      held.stream().mapToLong(replica -> replica.status().getTerm()).max().orElse(0),
-      new ArrayList<>(holders(group, held)),
-      leader == null || group.isMetadata() ? null : leader.status().getLogEnd(),
-      leader == null || group.isMetadata() ? null : leader.status().getCommittedEnd(),
-      leader == null ? null : lags(group, held, leader),
-      problems.isEmpty() ? "ok" + change(leader) : String.join("; ", problems)
-    };
+  Optional<BrokerStatusResponse> status(int broker) {
+    return Optional.ofNullable(statuses.get(broker));
   }
 
-  /** A change of members is no problem, but worth a word. */
-  private static String change(Replica leader) {
-    String change = leader == null ? "" : leader.status().getChange();
-    return change.isEmpty() ? "" : "; moves: " + change;
+  Optional<BrokerInfo> registration(int broker) {
+    return metadata.getBrokersList().stream().filter(info -> info.getId() == broker).findFirst();
   }
 
-  /** One line per topic: who leads how much of it, and how much of it is not as it should be. */
-  Rows topicRows() {
-    var rows = new Rows(List.of("topic", "partitions", "led", "leaders", "maxLag", "notOk"));
-    var byTopic = new TreeMap<String, List<Map.Entry<Group, List<Replica>>>>();
-    for (var entry : replicas.entrySet()) {
-      byTopic.computeIfAbsent(entry.getKey().topic(), topic -> new ArrayList<>()).add(entry);
-    }
-    byTopic.values().forEach(partitions -> rows.add(topicRow(partitions)));
-    return rows;
+  static boolean isDrained(BrokerInfo broker) {
+    return broker.getDraining() && broker.getReplicas() == 0 && !broker.getMetadataVoter();
   }
 
-  private Object[] topicRow(List<Map.Entry<Group, List<Replica>>> partitions) {
-    var led = new TreeMap<Integer, Integer>();
-    Long maxLag = null;
-    int notOk = 0;
-    for (var entry : partitions) {
-      Replica leader = leaderOf(entry.getValue());
-      if (leader != null) {
-        led.merge(leader.broker(), 1, Integer::sum);
-        for (Long lag : lags(entry.getKey(), entry.getValue(), leader)) {
-          maxLag = lag == null ? maxLag : Long.valueOf(Math.max(lag, maxLag == null ? 0 : maxLag));
-        }
-      }
-      notOk += problems(entry.getKey(), entry.getValue()).isEmpty() ? 0 : 1;
-    }
-    return new Object[] {
-      partitions.get(0).getKey().name(),
-      partitions.size(),
-      led.values().stream().mapToInt(Integer::intValue).sum(),
-      led.entrySet().stream().map(each -> each.getKey() + ":" + each.getValue()).toList(),
-      maxLag,
-      notOk
-    };
+  /** Returns the metadata group, followed by the partitions in order. */
+  List<RaftGroupView> groups() {
+    return groups.values().stream().flatMap(topic -> topic.values().stream()).toList();
   }
 
-  /** The metadata group included. */
-  int partitionCount() {
-    return replicas.size();
+  List<PossibleLoss> acceptedLosses() {
+    return metadata.getLossesList();
   }
 
-  int unhealthyCount() {
-    return (int)
-        replicas.entrySet().stream()
-            .filter(entry -> !problems(entry.getKey(), entry.getValue()).isEmpty())
-            .count();
-  }
-
-  boolean allAnswered() {
-    return brokers.stream().allMatch(broker -> broker.report() != null);
-  }
-
-  /** True when every broker answered and nothing is wrong with it or with a partition. */
-  boolean healthy() {
-    return brokers.stream().allMatch(broker -> broker.report() != null && broker.note() == null)
-        && unhealthyCount() == 0;
-  }
-
-  /**
-   * Why not every replica of every partition has all that its leader has, in words; empty when it
-   * has.
-   */
-  Optional<String> notInSync() {
-    for (BrokerReport broker : brokers) {
-      if (broker.report() == null) {
-        return Optional.of("broker " + broker.id() + " does not answer");
-      }
-      if (broker.note() != null) {
-        return Optional.of("broker " + broker.id() + ": " + broker.note());
+  List<Fault> faults() {
+    var faults = new ArrayList<Fault>();
+    for (int broker : statuses.keySet()) {
+      for (PeerFaults link : statuses.get(broker).getNetworkFaultsList()) {
+        faults.add(new Fault(broker, broker, link.getBrokerId(), link.getTo()));
+        faults.add(new Fault(broker, link.getBrokerId(), broker, link.getFrom()));
       }
     }
-    for (var entry : replicas.entrySet()) {
-      Group group = entry.getKey();
-      List<String> problems = problems(group, entry.getValue());
-      if (!problems.isEmpty()) {
-        return Optional.of(
-            group.name() + "-" + group.partition() + ": " + String.join("; ", problems));
-      }
-      Replica leader = leaderOf(entry.getValue());
-      for (Replica replica : entry.getValue()) {
-        // All follow it: an index alone could be that of entries which the leader does not have.
-        if (replica.status().getLastIndex() != leader.status().getLastIndex()) {
-          return Optional.of(
-              group.name()
-                  + "-"
-                  + group.partition()
-                  + ": broker "
-                  + replica.broker()
-                  + " is at index "
-                  + replica.status().getLastIndex()
-                  + " of term "
-                  + replica.status().getTerm()
-                  + ", its leader "
-                  + leader.broker()
-                  + " at index "
-                  + leader.status().getLastIndex()
-                  + " of term "
-                  + leader.status().getTerm());
-        }
-      }
-    }
-    return Optional.empty();
+    faults.removeIf(fault -> fault.flow().equals(FlowFaults.getDefaultInstance()));
+    return faults;
   }
 
-  /** The leader of the newest term: a deposed one may not have noticed yet. */
-  private static Replica leaderOf(List<Replica> held) {
-    return held.stream()
-        .filter(replica -> replica.status().getRole() == ReplicaRole.ROLE_LEADER)
-        .max(Comparator.comparingLong(replica -> replica.status().getTerm()))
-        .orElse(null);
+  boolean allResponded() {
+    return statuses.size() == brokers.size();
   }
 
-  /**
-   * Records that each holder has not got yet, of the metadata entries, in the order of the holders;
-   * null where nobody tells.
-   */
-  private List<Long> lags(Group group, List<Replica> held, Replica leader) {
-    var lags = new ArrayList<Long>();
-    for (int holder : holders(group, held)) {
-      lags.add(
-          held.stream()
-              .filter(replica -> replica.broker() == holder)
-              .findFirst()
-              // Not below 0: the leader may have been asked earlier, or the other have a tail that
-              // it does not share.
-              .map(replica -> Math.max(0, end(group, leader) - end(group, replica)))
-              .orElse(null));
-    }
-    return lags;
-  }
-
-  private static long end(Group group, Replica replica) {
-    return group.isMetadata() ? replica.status().getLastIndex() : replica.status().getLogEnd();
-  }
-
-  private Set<Integer> holders(Group group, List<Replica> held) {
-    var holders = new TreeSet<Integer>(assigned.getOrDefault(group, Set.of()));
-    held.forEach(replica -> holders.add(replica.broker()));
-    return holders;
-  }
-
-  private List<String> problems(Group group, List<Replica> held) {
+  /** Returns all problems. If there are none, every replica is present, voting and in sync. */
+  List<String> problems() {
     var problems = new ArrayList<String>();
-    Replica leader = leaderOf(held);
-    if (leader == null) {
-      problems.add("no leader");
+    for (Broker broker : brokers) {
+      problem(broker).ifPresent(problem -> problems.add("broker " + broker.id() + ": " + problem));
     }
-    for (int holder : holders(group, held)) {
-      Replica replica =
-          held.stream().filter(each -> each.broker() == holder).findFirst().orElse(null);
-      if (replica == null) {
-        boolean answered =
-            brokers.stream().anyMatch(each -> each.id() == holder && each.report() != null);
-        problems.add("broker " + holder + (answered ? " has not started it" : " does not answer"));
-        continue;
-      }
-      ReplicaStatus status = replica.status();
-      if (status.getHealth() != ReplicaHealth.HEALTH_OK) {
-        problems.add(
-            "broker "
-                + holder
-                + " "
-                + status.getHealth().name().replace("HEALTH_", "")
-                + (status.getReason().isEmpty() ? "" : " (" + status.getReason() + ")")
-                + refill(status));
-      } else if (status.getRole() == ReplicaRole.ROLE_ERROR) {
-        problems.add(
-            "broker "
-                + holder
-                + " stopped on an error"
-                + (status.getReason().isEmpty() ? "" : " (" + status.getReason() + ")"));
-      } else if (leader != null && !follows(replica, leader)) {
-        problems.add("broker " + holder + " does not follow the leader");
-      }
+    for (RaftGroupView group : groups()) {
+      problems(group).forEach(problem -> problems.add(group + ": " + problem));
     }
     return problems;
   }
 
-  private static String refill(ReplicaStatus status) {
-    if (!status.hasRefill()) {
-      return "";
+  List<String> problems(RaftGroupView group) {
+    var earlier = baseline.groups.getOrDefault(group.topic(), Map.of());
+    return group.problems(statuses.keySet(), earlier.getOrDefault(group.partition(), group));
+  }
+
+  /** Returns the most serious problem of a broker, if it has any. */
+  Optional<String> problem(Broker broker) {
+    int id = broker.id();
+    return switch (broker.state()) {
+      case DOWN -> Optional.of("start it with: bin/millrace cluster start " + id);
+      case PAUSED -> Optional.of("resume it with: bin/millrace cluster resume " + id);
+      case RUNNING ->
+          Optional.ofNullable(errors.get(id))
+              .or(() -> connectivityProblem(id))
+              .or(() -> diskProblem(statuses.get(id).getDisk()))
+              .or(() -> registrationProblem(id));
+    };
+  }
+
+  private Optional<String> connectivityProblem(int broker) {
+    List<Integer> peers = peersThatCannotReach(broker);
+    if (!isIsolated(broker)) {
+      // An isolated peer cannot reach anyone. That is its own problem, not this broker's.
+      peers = peers.stream().filter(peer -> !isIsolated(peer)).toList();
     }
-    RefillStatus refill = status.getRefill();
-    if (refill.getFromBroker() == 0 || refill.getTargetIndex() == 0) {
-      return ", refill: " + refill.getStep();
+    return peers.isEmpty()
+        ? Optional.empty()
+        : Optional.of("unreachable from " + Formats.brokers(peers));
+  }
+
+  /** With only two brokers, there is no telling which one is isolated. */
+  private boolean isIsolated(int broker) {
+    return statuses.size() > 2 && peersThatCannotReach(broker).size() == statuses.size() - 1;
+  }
+
+  private List<Integer> peersThatCannotReach(int broker) {
+    return statuses.keySet().stream()
+        .filter(peer -> statuses.get(peer).getUnreachedPeersList().contains(broker))
+        .toList();
+  }
+
+  private static Optional<String> diskProblem(DiskStatus disk) {
+    if (disk.getHangs()) {
+      return Optional.of("disk stalled: writes have been blocked for several seconds");
     }
-    return ", refill: "
-        + refill.getStep()
-        + " from broker "
-        + refill.getFromBroker()
-        + ", entry "
-        + refill.getNextIndex()
-        + " of "
-        + refill.getTargetIndex()
-        + ", "
-        + refill.getCopiedBytes()
-        + " bytes";
+    String free = Formats.bytes(disk.getFreeBytes()) + " free";
+    return switch (disk.getLevel()) {
+      case DISK_LOW -> Optional.of("disk low (" + free + "): rejecting records and new topics");
+      case DISK_CRITICAL -> Optional.of("disk full (" + free + "): accepting only deletions");
+      default -> Optional.empty();
+    };
+  }
+
+  private Optional<String> registrationProblem(int broker) {
+    BrokerInfo info = registration(broker).orElse(null);
+    if (info == null || !info.getIncarnation().equals(statuses.get(broker).getIncarnation())) {
+      return Optional.of("has not registered with the cluster; check its log");
+    }
+    return info.getDraining() && !isDrained(info)
+        ? Optional.of("decommission in progress")
+        : Optional.empty();
+  }
+
+  List<String> metadataProblems() {
+    return metadata.getBrokersCount() == 0 ? List.of("no broker has the metadata") : List.of();
   }
 
   /**
-   * How far it is behind says nothing: under load all are, and one that hears nothing can be level
-   * with a leader that has no traffic.
+   * Returns the reasons why the running brokers do not form a cluster yet. Returns none while
+   * injected faults drop traffic, because waiting would not help.
    */
-  private static boolean follows(Replica replica, Replica leader) {
-    return replica == leader
-        || replica.status().getTerm() == leader.status().getTerm()
-            && replica.status().getLeader() == leader.broker();
+  List<String> startupProblems() {
+    if (faults().stream().anyMatch(fault -> fault.flow().getDropped())) {
+      return List.of();
+    }
+    var problems = new ArrayList<String>();
+    errors.forEach((id, error) -> problems.add("broker " + id + ": " + error));
+    for (int id : metadataByBroker.keySet()) {
+      MetadataResponse known = metadataByBroker.get(id);
+      var missing = new TreeSet<>(statuses.keySet());
+      known.getBrokersList().stream()
+          .filter(peer -> peer.getReachable() || peer.getId() == id)
+          .forEach(peer -> missing.remove(peer.getId()));
+      if (known.getMetadataLeader() == 0) {
+        problems.add("broker " + id + " knows no metadata leader");
+      } else if (!missing.isEmpty()) {
+        problems.add("broker " + id + " is waiting for " + Formats.brokers(missing));
+      }
+    }
+    return problems;
   }
 }

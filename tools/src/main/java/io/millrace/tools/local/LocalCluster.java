@@ -1,439 +1,447 @@
 package io.millrace.tools.local;
 
-import io.millrace.broker.DataDirectoryException;
+import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.broker.DataDirectory;
 import io.millrace.broker.DirectoryLock;
 import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
+import io.millrace.client.MillraceClient;
 import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.cli.Waits;
 import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Optional;
-import java.util.stream.IntStream;
+import java.util.Objects;
+import java.util.Set;
+import java.util.UUID;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /**
- * A cluster of broker processes on this machine.
+ * A cluster of broker processes on this machine, with its files in a {@link ClusterHome}.
  *
- * <p>Owns: the files of {@link ClusterHome}. Changes are made under a lock on the home, so that two
- * commands do not start the same broker twice.
+ * <p>Not thread-safe. A file lock keeps concurrent commands from starting a broker twice or
+ * overwriting each other's changes.
  */
 public final class LocalCluster {
-  public static final int DEFAULT_BROKERS = 3;
   public static final int DEFAULT_BASE_PORT = 19_801;
+  public static final String DEFAULT_HEAP = "512m";
+  static final int DEFAULT_BROKERS = 3;
   static final String DEFAULT_HOST = "127.0.0.1";
-  public static final List<String> DEFAULT_ADDRESSES =
-      IntStream.range(0, DEFAULT_BROKERS)
-          .mapToObj(i -> DEFAULT_HOST + ":" + (DEFAULT_BASE_PORT + i))
-          .toList();
-
-  private static final long LEAST_HEAP_BYTES = 64L << 20;
+  private static final long MIN_HEAP_BYTES = 64L << 20;
 
   private final ClusterHome home;
-  private final ClusterFile file;
+  private final Disk disk;
+  private ClusterFile file;
 
-  /** Of a cluster that was made just now: taken back if its first start fails; else null. */
-  private final NewHome made;
+  /**
+   * Settings from the command line. Null selects the stored value, or the default for a new
+   * cluster. The broker count, ports and host cannot be changed once the cluster exists.
+   */
+  public record Settings(
+      Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) {
+    public Settings {
+      if (brokers != null && !Set.of(1, 3, 5).contains(brokers)) {
+        throw new UsageException("--brokers must be 1, 3 or 5, but is " + brokers);
+      }
+      if (host != null && !host.matches("\\S+")) {
+        throw new UsageException("--host '%s' is not an address", host);
+      }
+      if (heap != null
+          && (!heap.matches("\\d{1,9}[kKmMgG]?") || Quantities.bytes(heap) < MIN_HEAP_BYTES)) {
+        throw new UsageException("--heap must be a size of at least 64m, but is '%s'", heap);
+      }
+    }
+  }
 
-  LocalCluster(ClusterHome home, ClusterFile file, NewHome made) {
+  LocalCluster(ClusterHome home, Disk disk) {
     this.home = home;
-    this.file = file;
-    this.made = made;
+    this.disk = disk;
+    this.file = ClusterFile.read(home.clusterFile());
   }
 
-  /** What the user may choose when a cluster is made. Null: not said. */
-  public record Plan(
-      Integer brokers,
-      Integer basePort,
-      String host,
-      String heap,
-      List<String> javaOptions,
-      Boolean allowFaults) {
-    public static Plan unstated() {
-      return new Plan(null, null, null, null, List.of(), null);
-    }
-  }
-
-  /** Refuses what Java would not take as -Xmx, or a broker can not live in; null is not said. */
-  public static void requireHeapSize(String heap) {
-    if (heap == null) {
-      return;
-    }
-    if (!heap.matches("\\d{1,9}[kKmMgG]?")) {
-      throw new UsageException("--heap '" + heap + "' is not a heap size; write it as 512m or 2g");
-    }
-    if (Quantities.bytes(heap) < LEAST_HEAP_BYTES) {
-      throw new UsageException(
-          "--heap " + heap + " is below " + (LEAST_HEAP_BYTES >> 20) + "m, the least for a broker");
-    }
-  }
-
-  /** Opens the cluster of this home or writes the files of a new one; starts nothing. */
-  public static LocalCluster openOrCreate(ClusterHome home, Plan plan) throws IOException {
-    return ClusterMaker.openOrCreate(home, plan);
-  }
-
-  /** Opens the cluster of this home. */
+  /** Opens an existing cluster, or throws {@link CommandException} if there is none. */
   public static LocalCluster open(ClusterHome home) {
+    requireNotAFile(home);
     if (!home.hasCluster()) {
-      throw new CommandException(
-          "there is no cluster in "
-              + home.directory()
-              + (Files.isRegularFile(home.directory()) ? ", which is a file" : "")
-              + "; start one with: bin/millrace cluster up, or name another directory with --home");
+      throw new CommandException(home.noClusterMessage());
     }
-    try {
-      return new LocalCluster(home, ClusterFile.read(home.clusterFile()), null);
-    } catch (IOException e) {
-      throw new CommandException(home.clusterFile() + " can not be read: " + e.getMessage(), e);
-    }
+    return new LocalCluster(home, new DirectDisk());
   }
 
-  public static List<String> addresses(ClusterHome home) {
-    return open(home).file.addresses();
+  /** Opens or creates a cluster and stores the settings. Does not start any broker. */
+  public static LocalCluster openOrCreate(ClusterHome home, Settings settings) throws IOException {
+    if (!home.hasCluster()) {
+      create(home, settings);
+    }
+    LocalCluster cluster = open(home);
+    List<Member> members = cluster.file.brokers();
+    requireUnchanged("--brokers", settings.brokers(), members.size());
+    requireUnchanged("--base-port", settings.basePort(), members.get(0).port());
+    requireUnchanged("--host", settings.host(), members.get(0).host());
+    cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
+    return cluster;
   }
 
-  public ClusterHome home() {
-    return home;
+  private static void create(ClusterHome home, Settings settings) throws IOException {
+    requireNotAFile(home);
+    int count = Objects.requireNonNullElse(settings.brokers(), DEFAULT_BROKERS);
+    int basePort = Objects.requireNonNullElse(settings.basePort(), DEFAULT_BASE_PORT);
+    String host = Objects.requireNonNullElse(settings.host(), DEFAULT_HOST);
+    Quantities.requireInRange("--base-port", basePort, 1, ClusterFile.MAX_PORT - count + 1);
+    var members = new ArrayList<Member>();
+    for (int i = 0; i < count; i++) {
+      members.add(new Member(i + 1, host, basePort + i, false, false));
+      requireFreePort(members.get(i), "choose another --base-port or --host");
+    }
+    String clusterId = UUID.randomUUID().toString();
+    FileChannel lock = lock(home);
+    try (lock) {
+      if (!home.hasCluster()) {
+        new ClusterFile(ClusterFile.VERSION, clusterId, members, DEFAULT_HEAP, List.of(), false)
+            .write(home.clusterFile());
+      }
+    }
   }
 
   public ClusterFile file() {
     return file;
   }
 
-  List<BrokerProcess> brokers() {
-    return file.brokers().stream().map(member -> new BrokerProcess(home, member)).toList();
+  /** Returns a broker's process, or throws {@link CommandException} if the ID is unknown. */
+  public BrokerProcess broker(int id) {
+    return new BrokerProcess(home, file.member(id).id());
   }
 
-  BrokerProcess broker(int brokerId) {
-    return new BrokerProcess(home, file.member(brokerId));
-  }
-
-  /** Brokers that have a process now, in whatever state. */
-  List<Integer> present() throws IOException {
-    var present = new ArrayList<Integer>();
-    for (BrokerProcess broker : brokers()) {
-      if (!broker.isGone()) {
-        present.add(broker.member().id());
+  /** Returns the IDs of the brokers that are in one of the given states. */
+  public List<Integer> brokersIn(ProcessState... states) throws IOException {
+    var ids = new ArrayList<Integer>();
+    for (int id : file.ids()) {
+      if (List.of(states).contains(broker(id).state())) {
+        ids.add(id);
       }
     }
-    return present;
+    return ids;
   }
 
-  /** Refuses what needs a broker to ask, at once instead of after a long wait. */
-  public void requireRunning() throws IOException {
-    for (BrokerProcess broker : brokers()) {
-      if (broker.state() == ProcessIdentity.State.RUNNING) {
-        return;
-      }
+  /** Creates a client for the running brokers, or throws {@link CommandException} if none runs. */
+  public MillraceClient connect(Duration requestTimeout) throws IOException {
+    List<String> addresses =
+        brokersIn(ProcessState.RUNNING).stream().map(id -> file.member(id).address()).toList();
+    if (addresses.isEmpty()) {
+      throw new CommandException("no broker is running; start them with: bin/millrace cluster up");
     }
-    throw new CommandException(
-        "no broker of the cluster in "
-            + home.directory()
-            + " runs; start them with: bin/millrace cluster up");
+    return ConnectOptions.connect(addresses, requestTimeout);
   }
 
-  /** Refuses what needs all brokers. */
-  public void requireWhole() throws IOException {
-    for (BrokerProcess broker : brokers()) {
-      ProcessIdentity.State state = broker.state();
-      if (state != ProcessIdentity.State.RUNNING) {
-        boolean paused = state == ProcessIdentity.State.PAUSED;
-        int id = broker.member().id();
+  /** Throws {@link CommandException} unless the cluster is large enough and all brokers run. */
+  public void requireAllRunning(int minBrokers) throws IOException {
+    if (file.brokers().size() < minBrokers) {
+      throw new CommandException(
+          "this command needs %d brokers, but the cluster in %s has %d; use another --home",
+          minBrokers, home.directory(), file.brokers().size());
+    }
+    for (int id : file.ids()) {
+      broker(id).requireRunning();
+    }
+  }
+
+  /**
+   * Starts all brokers that are down and waits until they form a cluster.
+   *
+   * @param javaOptions new JVM options, or null to use the stored ones. They are stored only after
+   *     a successful start, so that a typo does not break later starts.
+   */
+  public void up(List<String> javaOptions, Duration timeout, Progress progress)
+      throws IOException, InterruptedException {
+    for (int id : brokersIn(ProcessState.PAUSED)) {
+      broker(id).requireRunning();
+    }
+    start(file.ids(), javaOptions == null ? file.javaOptions() : javaOptions, timeout, progress);
+    update(stored -> stored.withSettings(null, javaOptions, null));
+  }
+
+  /** Starts one broker. If a majority is then running, waits until it has joined the others. */
+  public void start(int id, Duration timeout, Progress progress)
+      throws IOException, InterruptedException {
+    if (!broker(id).isDown()) {
+      throw new CommandException("broker %d is already running (PID %d)", id, broker(id).pid());
+    }
+    start(List.of(id), file.javaOptions(), timeout, progress);
+  }
+
+  private void start(
+      List<Integer> ids, List<String> javaOptions, Duration timeout, Progress progress)
+      throws IOException, InterruptedException {
+    var elapsed = Stopwatch.start();
+    for (BrokerProcess broker : launch(ids, javaOptions)) {
+      int id = broker.id();
+      if (!Waits.until(timeout.minusNanos(elapsed.nanos()), broker::isReady)) {
         throw new CommandException(
-            "broker "
-                + id
-                + (paused ? " is paused" : " does not run")
-                + ", and all of the cluster are needed; bring it back with: bin/millrace cluster "
-                + (paused ? "resume " : "start ")
-                + id);
+            "broker %d is still starting after %s; see %s", id, elapsed, home.logFile(id));
       }
+      progress.step("broker %d is listening on %s (%s)", id, file.member(id).address(), elapsed);
+    }
+    if (brokersIn(ProcessState.RUNNING).size() * 2 > file.brokers().size()) {
+      ClusterView view =
+          ClusterProbe.await(
+              this, timeout.minusNanos(elapsed.nanos()), ClusterView::startupProblems);
+      progress.step(
+          view.faults().isEmpty()
+              ? "the brokers are connected and have elected a metadata leader (" + elapsed + ")"
+              : "network faults are active; remove them with: bin/millrace cluster heal");
     }
   }
 
-  /** Starts the brokers that do not run, and waits until they serve and have elected. */
-  public void up(Duration limit, Progress progress) throws IOException, InterruptedException {
-    long deadline = System.nanoTime() + limit.toNanos();
-    List<Integer> absent = new ArrayList<>();
-    for (BrokerProcess broker : brokers()) {
-      switch (broker.state()) {
-        case GONE -> absent.add(broker.member().id());
-        case PAUSED ->
-            throw new CommandException(
-                "broker "
-                    + broker.member().id()
-                    + " is paused; let it go on with: bin/millrace cluster resume "
-                    + broker.member().id());
-        case RUNNING -> {}
+  private List<BrokerProcess> launch(List<Integer> ids, List<String> javaOptions)
+      throws IOException {
+    var launched = new ArrayList<BrokerProcess>();
+    FileChannel lock = lockAndReload();
+    try (lock) {
+      ensureSecret();
+      for (int id : ids) {
+        BrokerProcess broker = broker(id);
+        if (broker.isDown()) {
+          requireFreePort(file.member(id), "stop the program that uses the port");
+          prepareDataDirectory(file.member(id));
+          int javaVersion = Runtime.version().feature();
+          broker.start(
+              BrokerProcess.javaCommand(javaVersion, file.heap(), javaOptions, writeConfig(id)));
+          launched.add(broker);
+        }
       }
     }
-    try {
-      new BrokerStarter(home, file).start(absent, limit, progress);
-    } catch (CommandException e) {
-      throw made == null ? e : withdrawn(e);
-    } catch (IOException | DataDirectoryException e) {
-      if (made == null) {
-        throw e;
-      }
-      throw withdrawn(new CommandException(String.valueOf(e.getMessage()), e));
+    return launched;
+  }
+
+  /** Creates a missing secret, unless running brokers still use the old one. */
+  void ensureSecret() throws IOException {
+    if (!Files.exists(home.secretFile()) && !alive().isEmpty()) {
+      throw new CommandException(
+          "%s is missing while brokers are running; restore it or restart all brokers",
+          home.secretFile());
     }
-    awaitCluster(file.brokers(), deadline, progress);
+    ClusterSecretFile.createIfMissing(home.secretFile());
+  }
+
+  private void prepareDataDirectory(Member member) throws IOException {
+    int id = member.id();
+    Path data = home.dataDirectory(id);
+    deleteWipedData(id);
+    if (!member.formatted()) {
+      Files.createDirectories(data.getParent());
+      if (!DataDirectory.isFormatted(disk, data)) {
+        List<Integer> voters = member.joins() ? List.of() : file.initialVoters();
+        DataDirectory.format(disk, data, file.clusterId(), id, voters);
+      }
+      save(file.with(new Member(id, member.host(), member.port(), true, member.joins())));
+    } else if (Files.isDirectory(data)) {
+      releaseReserveIfFull(data);
+    } else {
+      throw new CommandException(
+          "data directory %s is missing; restore it or run: bin/millrace cluster wipe %d",
+          data, id);
+    }
   }
 
   /**
-   * A first start has failed: a cluster that never was is in nobody's way. While brokers may yet
-   * serve, or hold topics already, it stays.
+   * Frees space on a full disk for the files that this class writes. Fails if a broker is using the
+   * directory, even one whose PID file was lost.
    */
-  private CommandException withdrawn(CommandException failure)
-      throws IOException, InterruptedException {
-    if (failure instanceof StartFailure late && !late.hasEnded()) {
-      return new CommandException(
-          late.getMessage()
-              + "; the brokers go on starting, see: bin/millrace cluster status; to give them up:"
-              + " bin/millrace cluster down, and remove "
-              + home.directory(),
-          late);
+  private void releaseReserveIfFull(Path data) throws IOException {
+    DirectoryLock lock = DirectoryLock.acquire(data);
+    try (lock) {
+      DiskSpace.makeRoomToStart(disk, data);
     }
-    for (BrokerProcess broker : brokers()) {
-      broker.killIfPresent();
-    }
-    if (!made.takeBack(file.ids())) {
-      return new CommandException(
-          failure.getMessage() + "; the cluster stays in " + home.directory() + ": it has topics",
-          failure);
-    }
-    String what = failure instanceof StartFailure ended ? ended.what() : failure.getMessage();
-    return new CommandException(what + "; nothing of the new cluster was kept", failure);
   }
 
-  /** Starts one broker and waits until it serves and, with a majority running, has joined it. */
-  public void start(int brokerId, Duration limit, Progress progress)
+  private Path writeConfig(int id) throws IOException {
+    List<String> brokers =
+        file.brokers().stream().map(member -> member.id() + "@" + member.address()).toList();
+    String text =
+        String.join(
+            "\n",
+            "# Generated by bin/millrace cluster. Overwritten at each start.",
+            "broker.id=" + id,
+            "listen=" + file.member(id).address(),
+            "data.dir=" + home.dataDirectory(id),
+            "cluster.brokers=" + String.join(",", brokers),
+            "cluster.secret.file=" + home.secretFile(),
+            "faults.allowed=" + file.allowFaults() + "\n");
+    Path config = home.brokerDirectory(id).resolve("broker.properties");
+    return Files.writeString(config, text.replace("\\", "\\\\"));
+  }
+
+  /** Starts the broker if it is down, and resumes it if it is paused. */
+  public void ensureRunning(int id, Duration timeout, Progress progress)
       throws IOException, InterruptedException {
-    if (!broker(brokerId).isGone()) {
-      throw new CommandException(
-          "broker " + brokerId + " runs already as process " + broker(brokerId).pid().orElse(0L));
+    if (broker(id).isDown()) {
+      start(id, timeout, progress);
+    } else {
+      broker(id).resume();
     }
-    long deadline = System.nanoTime() + limit.toNanos();
-    new BrokerStarter(home, file).start(List.of(brokerId), limit, progress);
-    var running = new ArrayList<ClusterFile.Member>();
-    for (BrokerProcess broker : brokers()) {
-      if (broker.state() == ProcessIdentity.State.RUNNING) {
-        running.add(broker.member());
+  }
+
+  /** Waits until all replicas are healthy and in sync, or throws {@link CommandException}. */
+  public void awaitInSync(Duration timeout) throws IOException, InterruptedException {
+    ClusterProbe.await(this, timeout, ClusterView::problems);
+  }
+
+  /** Stops all brokers. Returns the IDs of those that missed the timeout and were killed. */
+  List<Integer> down(Duration timeout) throws IOException, InterruptedException {
+    for (int id : file.ids()) {
+      broker(id).requestStop();
+    }
+    Waits.until(timeout, () -> alive().isEmpty());
+    List<Integer> remaining = alive();
+    for (int id : remaining) {
+      broker(id).killIfAlive();
+    }
+    return remaining;
+  }
+
+  List<Integer> alive() throws IOException {
+    return brokersIn(ProcessState.RUNNING, ProcessState.PAUSED);
+  }
+
+  /** Deletes a stopped broker's data. At its next start it joins the cluster as an empty broker. */
+  void wipe(int id) throws IOException {
+    FileChannel lock = lockAndReload();
+    try (lock) {
+      Member member = file.member(id);
+      if (file.brokers().size() == 1) {
+        throw new CommandException(
+            "cannot wipe the only broker; to start over, stop it and delete " + home.directory());
+      }
+      if (!broker(id).isDown()) {
+        throw new CommandException(
+            "broker %d is running; stop it first with: bin/millrace cluster stop %d", id, id);
+      }
+      Path data = Files.createDirectories(home.dataDirectory(id));
+      releaseReserveIfFull(data);
+      // Record the wipe first, so that an empty directory is never formatted as an initial voter.
+      save(file.with(new Member(id, member.host(), member.port(), false, true)));
+      // Rename before deleting, so that a crash cannot leave half a data directory in place.
+      deleteWipedData(id);
+      Files.move(data, wipedDirectory(id));
+      deleteWipedData(id);
+    }
+  }
+
+  private Path wipedDirectory(int id) {
+    return home.brokerDirectory(id).resolve("data.wiped");
+  }
+
+  private void deleteWipedData(int id) throws IOException {
+    if (Files.exists(wipedDirectory(id))) {
+      try (Stream<Path> paths = Files.walk(wipedDirectory(id))) {
+        for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+          Files.delete(path);
+        }
       }
     }
-    if (running.size() * 2 > file.brokers().size()) {
-      awaitCluster(running, deadline, progress);
+  }
+
+  /** Adds a broker without starting it. A null port selects the one after the highest in use. */
+  Member add(Integer port) throws IOException {
+    FileChannel lock = lockAndReload();
+    try (lock) {
+      Member last = file.brokers().get(file.brokers().size() - 1);
+      int nextPort = file.brokers().stream().mapToInt(Member::port).max().orElseThrow() + 1;
+      var member =
+          new Member(last.id() + 1, last.host(), port == null ? nextPort : port, false, true);
+      Quantities.requireInRange("--port", member.port(), 1, ClusterFile.MAX_PORT);
+      requireFreePort(member, "choose another --port");
+      save(file.with(member));
+      return member;
     }
   }
 
-  private void awaitCluster(List<ClusterFile.Member> members, long deadlineNanos, Progress progress)
-      throws InterruptedException {
-    long startNanos = System.nanoTime();
-    if (file.allowFaults()) {
-      ActiveFaults faults = ActiveFaults.ask(members);
-      if (!faults.isEmpty()) {
-        progress.step("faults are in force: " + faults.text());
-      }
-      if (faults.cutsOff()) {
-        return; // They are no whole cluster while that lasts.
-      }
+  /** Removes a stopped broker and returns the directory that its files were moved to. */
+  Path remove(int id) throws IOException {
+    Path archive =
+        Stream.iterate(1, n -> n + 1)
+            .map(n -> home.directory().resolve("removed-broker-" + id + "." + n))
+            .filter(path -> !Files.exists(path))
+            .findFirst()
+            .orElseThrow();
+    // Move the files first, so that a later broker with this ID never finds them.
+    if (Files.exists(home.brokerDirectory(id))) {
+      Files.move(home.brokerDirectory(id), archive);
     }
-    new ClusterReadiness(members).await(deadlineNanos);
-    progress.step(
-        "the brokers reach each other and have a metadata leader ("
-            + Formats.millis((System.nanoTime() - startNanos) / 1_000_000)
-            + ")");
+    update(stored -> stored.without(id));
+    return archive;
   }
 
-  /**
-   * Stops all brokers cleanly; one that does not stop in time is killed, which loses nothing that
-   * was acknowledged.
-   *
-   * @return the ids of the brokers that had to be killed
-   */
-  public List<Integer> down(Duration limit, Progress progress)
-      throws IOException, InterruptedException {
-    var asked = new ArrayList<BrokerProcess>();
-    for (BrokerProcess broker : brokers()) {
-      if (broker.terminateIfPresent()) {
-        asked.add(broker);
-      }
+  private void update(UnaryOperator<ClusterFile> change) throws IOException {
+    FileChannel lock = lockAndReload();
+    try (lock) {
+      save(change.apply(file));
     }
-    int all = asked.size();
-    Waits.until(
-        limit,
-        () -> {
-          for (var each = asked.iterator(); each.hasNext(); ) {
-            BrokerProcess broker = each.next();
-            if (broker.isGone()) {
-              each.remove();
-              progress.step("broker " + broker.member().id() + " stopped");
-            }
-          }
-          if (progress.due()) {
-            progress.show("stopping: " + (all - asked.size()) + " of " + all);
-          }
-          return asked.isEmpty();
-        });
-    progress.clear();
-    for (BrokerProcess broker : asked) {
-      broker.killIfPresent();
+  }
+
+  /** Skips the write if nothing changed, so that brokers can be started on a full disk. */
+  private void save(ClusterFile changed) throws IOException {
+    if (!changed.equals(file)) {
+      changed.write(home.clusterFile());
+      file = changed;
     }
-    return asked.stream().map(broker -> broker.member().id()).toList();
   }
 
-  public void kill(int brokerId) throws IOException, InterruptedException {
-    broker(brokerId).kill();
+  private FileChannel lockAndReload() throws IOException {
+    FileChannel lock = lock(home);
+    file = ClusterFile.read(home.clusterFile());
+    return lock;
   }
 
-  public void pause(int brokerId) throws IOException, InterruptedException {
-    broker(brokerId).pause();
+  /** Waits for exclusive access to the home directory. Closing the channel releases the lock. */
+  private static FileChannel lock(ClusterHome home) throws IOException {
+    Path path = Files.createDirectories(home.directory()).resolve("lock");
+    FileChannel channel =
+        FileChannel.open(path, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+    channel.lock();
+    return channel;
   }
 
-  public void resume(int brokerId) throws IOException, InterruptedException {
-    broker(brokerId).resume();
+  private static void requireNotAFile(ClusterHome home) {
+    if (Files.isRegularFile(home.directory())) {
+      throw new CommandException("%s is a file; --home must be a directory", home.directory());
+    }
   }
 
-  /** Stops one broker cleanly: it hands over what it leads, then ends. */
-  public void stop(int brokerId, Duration limit) throws IOException, InterruptedException {
-    BrokerProcess broker = broker(brokerId);
-    broker.terminate();
-    if (!Waits.until(limit, broker::isGone)) {
+  private static void requireUnchanged(String option, Object requested, Object stored) {
+    if (requested != null && !requested.equals(stored)) {
       throw new CommandException(
-          "broker "
-              + brokerId
-              + " did not stop in "
-              + Formats.millis(limit.toMillis())
-              + " and goes on stopping; end it at once with: bin/millrace cluster kill "
-              + brokerId
-              + "; its log: "
-              + home.logFile(brokerId));
+          "the existing cluster has %s %s, not %s; omit the option or use another --home",
+          option, stored, requested);
     }
   }
 
-  /** Undoes kill, pause and stop: a broker that runs is left alone. */
-  public void bringBack(int brokerId, Duration limit, Progress progress)
-      throws IOException, InterruptedException {
-    switch (broker(brokerId).state()) {
-      case GONE -> start(brokerId, limit, progress);
-      case PAUSED -> resume(brokerId);
-      case RUNNING -> {}
-    }
-  }
-
-  /** The process of a broker, empty when there is none. */
-  public Optional<Long> pid(int brokerId) throws IOException {
-    return broker(brokerId).pid();
-  }
-
-  /**
-   * Deletes all that a stopped broker has. Its next start is that of a broker that joins: it founds
-   * nothing, votes nowhere, and the others give it everything anew.
-   */
-  void wipe(int brokerId) throws IOException {
-    wipe(brokerId, new DirectDisk());
-  }
-
-  void wipe(int brokerId, Disk disk) throws IOException {
-    BrokerProcess broker = broker(brokerId);
-    if (file.brokers().size() == 1) {
+  private static void requireFreePort(Member member, String remedy) {
+    try (var socket = new ServerSocket()) {
+      socket.setReuseAddress(true);
+      socket.bind(new InetSocketAddress(member.host(), member.port()));
+    } catch (IOException e) {
       throw new CommandException(
-          "broker "
-              + brokerId
-              + " is the whole cluster, nobody could give it anything back. To give up the cluster:"
-              + " bin/millrace cluster down, then remove "
-              + home.directory());
+          "broker %d cannot listen on %s (%s); %s",
+          member.id(), member.address(), e.getMessage(), remedy);
     }
-    if (!broker.isGone()) {
-      throw new CommandException(
-          "broker "
-              + brokerId
-              + " runs; stop it first with: bin/millrace cluster stop "
-              + brokerId);
-    }
-    if (Files.exists(home.dataDirectory(brokerId))) {
-      // Held by a broker that runs, also when its pid file is lost.
-      try (DirectoryLock held = DirectoryLock.acquire(home.dataDirectory(brokerId))) {
-        // The note below needs room, also where a full disk is the reason for all this.
-        DiskSpace.makeRoomToStart(disk, home.dataDirectory(brokerId));
-      }
-    }
-    // First the note: an empty directory must not be taken for a founder's. Then all at once: half
-    // a directory must not be taken for the broker that it was.
-    file.withWiped(brokerId).write(home.clusterFile());
-    Path wiped = home.wipedDirectory(brokerId);
-    BrokerFiles.deleteRecursively(wiped);
-    if (Files.exists(home.dataDirectory(brokerId))) {
-      Files.move(home.dataDirectory(brokerId), wiped);
-      BrokerFiles.deleteRecursively(wiped);
-    }
-  }
-
-  /** Adds a broker to the cluster, on the port after the last one, and starts it. */
-  int add(Integer port, Duration limit, Progress progress)
-      throws IOException, InterruptedException {
-    ClusterFile.Member last = file.brokers().get(file.brokers().size() - 1);
-    int highest = file.brokers().stream().mapToInt(ClusterFile.Member::port).max().orElseThrow();
-    int chosen = port == null ? highest + 1 : port;
-    if (chosen < 1 || chosen > FreePort.HIGHEST) {
-      throw new UsageException(
-          "--port "
-              + chosen
-              + " is not in 1 to "
-              + FreePort.HIGHEST
-              + (port == null ? "; choose one with --port" : ""));
-    }
-    var member = new ClusterFile.Member(last.id() + 1, last.host(), chosen, false, true);
-    FreePort.require(member, "end the program that has it, or choose another one with --port");
-    file.with(member).write(home.clusterFile());
-    try {
-      open(home).start(member.id(), limit, progress);
-    } catch (CommandException e) {
-      // It may be known to the others already, so it is not taken out again unasked.
-      throw new CommandException(
-          e.getMessage()
-              + "; broker "
-              + member.id()
-              + " belongs to the cluster now: start it with: bin/millrace cluster start "
-              + member.id()
-              + ", or take it out with: bin/millrace cluster remove "
-              + member.id(),
-          e);
-    }
-    return member.id();
-  }
-
-  /**
-   * Takes a broker out of the files of the cluster; what it had is kept beside.
-   *
-   * @return where
-   */
-  Path forget(int brokerId) throws IOException {
-    Path directory = home.brokerDirectory(brokerId);
-    int n = 1;
-    while (Files.exists(removed(brokerId, n))) {
-      n++;
-    }
-    // First, so that a later broker of this number never finds the old files in its place; killed
-    // after that, the same command goes on.
-    if (Files.exists(directory)) {
-      Files.move(directory, removed(brokerId, n));
-    }
-    file.without(brokerId).write(home.clusterFile());
-    return removed(brokerId, n);
-  }
-
-  private Path removed(int brokerId, int n) {
-    return home.directory().resolve("removed-broker-" + brokerId + "." + n);
   }
 }

@@ -1,113 +1,105 @@
 package io.millrace.tools.local;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
-import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
- * A process that can be told from a later one with the same pid.
+ * Identifies a process by its ID and start time, so that a reused ID is never mistaken for it.
  *
- * <p>Linux: the boot id and the start in clock ticks since boot, which no change of the wall clock
- * moves. Elsewhere: the start time that the JVM reports.
- *
- * @param start when the process was started, in a form only good for comparison
+ * @param start an opaque start time. On Linux it is the boot ID and the clock ticks since boot,
+ *     which do not change when the wall clock is adjusted.
  */
 record ProcessIdentity(long pid, String start) {
-  private static final Path PROC = Path.of("/proc");
-  private static final Path BOOT_ID = PROC.resolve("sys/kernel/random/boot_id");
+  private static final Path BOOT_ID = Path.of("/proc/sys/kernel/random/boot_id");
 
-  /** Fields of /proc/PID/stat after the command name, counted from 0; see proc(5). */
+  // Indexes of the fields that follow the command name in /proc/PID/stat; see proc(5).
   private static final int STAT_STATE = 0;
-
+  private static final int STAT_THREADS = 17;
   private static final int STAT_START_TICKS = 19;
 
-  /** What the operating system says of a process. */
-  enum State {
-    RUNNING,
-    PAUSED,
-    GONE
+  private record Snapshot(String start, ProcessState state) {
+    static final Snapshot NONE = new Snapshot("", ProcessState.DOWN);
   }
 
-  private record Snapshot(String start, State state) {}
-
-  static Optional<ProcessIdentity> of(long pid) throws IOException {
-    return snapshot(pid)
-        .filter(snapshot -> snapshot.state() != State.GONE)
-        .map(snapshot -> new ProcessIdentity(pid, snapshot.start()));
+  static ProcessIdentity of(long pid) throws IOException {
+    return new ProcessIdentity(pid, snapshot(pid).start());
   }
 
-  /** GONE when the pid is free, a zombie, or belongs to another process by now. */
-  State state() throws IOException {
-    return snapshot(pid)
-        .filter(snapshot -> snapshot.start().equals(start))
-        .map(Snapshot::state)
-        .orElse(State.GONE);
+  /** Reads a PID file. Returns empty if the file is missing or malformed. */
+  static Optional<ProcessIdentity> read(Path file) throws IOException {
+    List<String> lines =
+        Files.exists(file) ? Files.readAllLines(file, StandardCharsets.ISO_8859_1) : List.of();
+    return lines.size() == 2 && lines.get(0).matches("\\d{1,18}")
+        ? Optional.of(new ProcessIdentity(Long.parseLong(lines.get(0)), lines.get(1)))
+        : Optional.empty();
   }
 
-  private static Optional<Snapshot> snapshot(long pid) throws IOException {
-    return Files.isReadable(BOOT_ID) ? fromProc(pid) : fromJvm(pid);
+  void write(Path file) throws IOException {
+    Files.createDirectories(file.getParent());
+    Files.writeString(file, pid + "\n" + start + "\n");
   }
 
-  private static Optional<Snapshot> fromProc(long pid) throws IOException {
+  ProcessState state() throws IOException {
+    Snapshot snapshot = snapshot(pid);
+    return snapshot.start().equals(start) ? snapshot.state() : ProcessState.DOWN;
+  }
+
+  /** Sends a signal such as {@code TERM}. Does nothing if the process has exited. */
+  void signal(String name) throws IOException, InterruptedException {
+    if (state() == ProcessState.DOWN) {
+      return;
+    }
+    Process kill = new ProcessBuilder("/bin/sh", "-c", "kill -" + name + " " + pid).start();
+    if (kill.waitFor() != 0 && state() != ProcessState.DOWN) {
+      throw new CommandException("cannot send SIG%s to process %d", name, pid);
+    }
+  }
+
+  private static Snapshot snapshot(long pid) throws IOException {
+    return Files.isReadable(BOOT_ID) ? fromProc(pid) : fromPs(pid);
+  }
+
+  private static Snapshot fromProc(long pid) throws IOException {
     String stat;
     try {
-      stat = Files.readString(PROC.resolve(Long.toString(pid)).resolve("stat"));
-    } catch (NoSuchFileException e) {
-      return Optional.empty();
+      stat = Files.readString(Path.of("/proc/" + pid + "/stat"));
     } catch (IOException e) {
-      // ESRCH: the process ended between open and read.
       if (ProcessHandle.of(pid).isEmpty()) {
-        return Optional.empty();
+        return Snapshot.NONE;
       }
       throw e;
     }
-    // The name in parentheses may hold blanks and parentheses itself.
+    // The command name is in parentheses and may itself contain spaces and parentheses.
     String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" +");
-    State state =
-        switch (fields[STAT_STATE]) {
-          case "T", "t" -> State.PAUSED;
-          // The first thread of a killed process is a zombie while others still hold files and
-          // ports.
-          case "Z" -> hasOtherThreads(pid) ? State.RUNNING : State.GONE;
-          case "X", "x" -> State.GONE;
-          default -> State.RUNNING;
-        };
-    String boot = Files.readString(BOOT_ID).strip();
-    return Optional.of(new Snapshot(boot + ":" + fields[STAT_START_TICKS], state));
+    // The main thread of a killed process becomes a zombie while others still hold files and ports.
+    boolean exiting = fields[STAT_STATE].equals("Z") && Integer.parseInt(fields[STAT_THREADS]) > 1;
+    return new Snapshot(
+        Files.readString(BOOT_ID).strip() + ":" + fields[STAT_START_TICKS],
+        exiting ? ProcessState.RUNNING : parseState(fields[STAT_STATE]));
   }
 
-  private static boolean hasOtherThreads(long pid) throws IOException {
-    try (Stream<Path> threads = Files.list(PROC.resolve(Long.toString(pid)).resolve("task"))) {
-      return threads.count() > 1;
-    } catch (NoSuchFileException e) {
-      return false;
-    } catch (IOException | UncheckedIOException e) {
-      // The process ended between open and read.
-      if (ProcessHandle.of(pid).isEmpty()) {
-        return false;
-      }
-      throw e;
-    }
+  private static Snapshot fromPs(long pid) throws IOException {
+    Optional<Instant> start = ProcessHandle.of(pid).flatMap(handle -> handle.info().startInstant());
+    Process ps = new ProcessBuilder("ps", "-o", "stat=", "-p", Long.toString(pid)).start();
+    String code = new String(ps.getInputStream().readAllBytes(), UTF_8).strip();
+    return start.isEmpty() || code.isEmpty()
+        ? Snapshot.NONE
+        : new Snapshot(Long.toString(start.get().toEpochMilli()), parseState(code));
   }
 
-  private static Optional<Snapshot> fromJvm(long pid) throws IOException {
-    Optional<ProcessHandle> handle = ProcessHandle.of(pid).filter(ProcessHandle::isAlive);
-    if (handle.isEmpty()) {
-      return Optional.empty();
-    }
-    String start =
-        handle.get().info().startInstant().map(i -> Long.toString(i.toEpochMilli())).orElse("?");
-    String flags = Signals.outputOf("ps", "-o", "stat=", "-p", Long.toString(pid)).strip();
-    State state = State.RUNNING;
-    if (flags.startsWith("T")) {
-      state = State.PAUSED;
-    } else if (flags.startsWith("Z") || flags.isEmpty()) {
-      state = State.GONE;
-    }
-    return Optional.of(new Snapshot(start, state));
+  private static ProcessState parseState(String code) {
+    return switch (code.charAt(0)) {
+      case 'T', 't' -> ProcessState.PAUSED;
+      case 'Z', 'X', 'x' -> ProcessState.DOWN;
+      default -> ProcessState.RUNNING;
+    };
   }
 }

@@ -1,9 +1,13 @@
 package io.millrace.tools.local;
 
-import io.millrace.client.admin.Admin;
+import io.millrace.client.MillraceClient;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -11,8 +15,16 @@ import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -20,111 +32,188 @@ import picocli.CommandLine.Option;
 @Command(
     name = "status",
     description = {
-      "Show brokers, partitions and commanded network faults, as the brokers report them.",
-      "LAG: how many records of its leader each replica has not got, of the metadata group how"
-          + " many entries, in the order of REPLICAS; '-': its broker does not answer. A lag alone"
-          + " is no fault, under load every replica is a little behind.",
-      "Exit code 1 when a broker does not answer or other brokers get no answer from it, or when a"
-          + " partition is not ok."
+      "Show the health of brokers and partitions, and any injected network faults.",
+      "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
+      "Exits with 0 only if all brokers are healthy and every replica is present, voting and in sync."
     })
-final class StatusCommand extends ClusterCommand.Local {
-  private static final Duration ANSWER_LIMIT = Duration.ofSeconds(5);
-  private static final long SECOND_LOOK_MILLIS = 500;
+final class StatusCommand implements Callable<Integer> {
+  /** Time for followers to catch up under load, and for a leadership transfer to finish. */
+  private static final Duration SETTLE_TIME = Duration.ofSeconds(1);
 
-  /** More partitions than this are not looked at one by one. */
-  private static final int MOST_ROWS = 40;
+  private static final int MAX_ROWS = 40;
+
+  private final CommandContext context;
 
   @Option(
       names = "--bootstrap",
       paramLabel = "HOST:PORT,...",
-      description =
-          "Show the cluster of these brokers, on whatever machines: what only a local cluster knows,"
-              + " as pids, is left open. Default: $MILLRACE_BOOTSTRAP, else the cluster of --home")
+      description = "Bootstrap brokers. Default: $MILLRACE_BOOTSTRAP or the cluster in --home")
   private String bootstrap;
 
-  @Option(
-      names = "--all",
-      description = "A line for each partition, however many; as with --output json and plain")
+  @Option(names = "--all", description = "List all partitions, even more than " + MAX_ROWS + ".")
   private boolean all;
 
-  StatusCommand(MillraceCommand root) {
-    super(root);
+  StatusCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    var connect = new ConnectOptions(bootstrap, ANSWER_LIMIT);
-    if (connect.namesBrokers(root)) {
-      try (var client = connect.connect(root)) {
-        var survey = ClusterSurvey.of(Calls.await(client.admin().describeCluster(), ANSWER_LIMIT));
-        return show(survey, look(survey, client.admin()));
+    var connect = new ConnectOptions(bootstrap, ClusterProbe.REQUEST_TIMEOUT);
+    ClusterView view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
+    print(view, context.output(), all);
+    return view.problems().isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
+  }
+
+  private ClusterView probeLocal() throws IOException, InterruptedException {
+    LocalCluster cluster = LocalCluster.open(context.home());
+    List<ClusterView.Broker> brokers = ClusterProbe.brokersOf(cluster);
+    if (brokers.stream().noneMatch(broker -> broker.state() == ProcessState.RUNNING)) {
+      return new ClusterView(brokers, Map.of(), Map.of(), Map.of(), null);
+    }
+    try (MillraceClient client = cluster.connect(ClusterProbe.REQUEST_TIMEOUT)) {
+      return probe(client, brokers);
+    }
+  }
+
+  private ClusterView probeRemote(ConnectOptions connect) throws InterruptedException {
+    try (MillraceClient client = connect.connect(context)) {
+      var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
+      if (cluster.brokers().isEmpty()) {
+        throw new CommandException(
+            "the broker has no cluster metadata yet; start a majority of the brokers");
       }
-    }
-    var survey = ClusterSurvey.of(cluster());
-    if (!survey.anyRunning()) {
-      return show(survey, survey.withoutAnswers());
-    }
-    try (var client = ConnectOptions.connect(survey.runningAddresses(), ANSWER_LIMIT)) {
-      return show(survey, look(survey, client.admin()));
+      var brokers = new ArrayList<ClusterView.Broker>();
+      for (var broker : cluster.brokers()) {
+        String address = broker.host() + ":" + broker.port();
+        brokers.add(new ClusterView.Broker(broker.id(), address, ProcessState.RUNNING));
+      }
+      return probe(client, brokers);
     }
   }
 
-  private static ClusterView look(ClusterSurvey survey, Admin admin) throws InterruptedException {
-    ClusterView view = survey.ask(admin, ANSWER_LIMIT);
-    if (view.allAnswered() && !view.healthy()) {
-      // The answers are not of one moment: a change of leader in between looks like a fault.
-      Thread.sleep(SECOND_LOOK_MILLIS);
-      view = survey.ask(admin, ANSWER_LIMIT);
-    }
-    return view;
+  private static ClusterView probe(MillraceClient client, List<ClusterView.Broker> brokers)
+      throws InterruptedException {
+    return new ClusterProbe(client, brokers)
+        .await(SETTLE_TIME, view -> !view.allResponded() || view.problems().isEmpty());
   }
 
-  private int show(ClusterSurvey survey, ClusterView view) {
-    boolean forPeople = root.output().format() == Output.Format.table;
+  static void print(ClusterView view, Output output, boolean all) {
+    List<RaftGroupView> groups = view.groups();
+    boolean summarize = output.isTable() && !all && groups.size() > MAX_ROWS;
     var fields = new LinkedHashMap<String, Object>();
-    fields.put("brokers", view.brokerRows(forPeople));
-    boolean summary = forPeople && !all && view.partitionCount() > MOST_ROWS;
-    if (summary) {
-      fields.put("topics", view.topicRows());
-      fields.put("partitions", view.unhealthyRows(MOST_ROWS));
-    } else {
-      fields.put("partitions", view.partitionRows());
+    fields.put("brokers", brokerRows(view, output.isTable()));
+    if (summarize) {
+      fields.put("topics", topicRows(view));
+      groups =
+          groups.stream().filter(group -> !view.problems(group).isEmpty()).limit(MAX_ROWS).toList();
     }
-    fields.put("networkFaults", view.faultRows());
-    if (!survey.losses().isEmpty()) {
-      fields.put("possibleLosses", lossRows(survey.losses()));
+    fields.put("partitions", partitionRows(view, groups));
+    fields.put("networkFaults", faultRows(view));
+    if (!view.acceptedLosses().isEmpty()) {
+      fields.put("possibleLosses", lossRows(view));
     }
-    root.output().fields(fields);
-    if (summary) {
-      root.output().message(hint(view));
+    output.fields(fields);
+    if (summarize) {
+      output.message("\nOnly unhealthy partitions are listed, up to " + MAX_ROWS + "; see --all.");
     }
-    return view.healthy() ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
-  private static Rows lossRows(List<PossibleLoss> losses) {
-    var rows = new Rows(List.of("partition", "loss"));
-    losses.forEach(
-        loss ->
-            rows.add(
-                loss.getTopic().isEmpty()
-                    ? loss.getGroup()
-                    : loss.getTopic() + "/" + loss.getPartition(),
-                loss.getText()));
+  private static Rows brokerRows(ClusterView view, boolean table) {
+    String uptimeColumn = table ? "uptime" : "uptimeMillis";
+    var rows =
+        Rows.of("broker", "state", "address", "pid", uptimeColumn, "replicas", "leads", "note");
+    Map<Integer, Long> leaders = countLeaders(view.groups());
+    for (ClusterView.Broker broker : view.brokers()) {
+      Optional<BrokerStatusResponse> status = view.status(broker.id());
+      Optional<Long> uptime = status.map(BrokerStatusResponse::getUptimeMillis);
+      boolean unreachable = status.isEmpty() && broker.state() == ProcessState.RUNNING;
+      rows.add(
+          broker.id(),
+          unreachable ? "unreachable" : Formats.of(broker.state()),
+          broker.address(),
+          status.map(BrokerStatusResponse::getPid).orElse(null),
+          table ? uptime.map(Formats::millis).orElse(null) : uptime.orElse(null),
+          status.map(BrokerStatusResponse::getReplicasCount).orElse(null),
+          status.isEmpty() ? null : leaders.getOrDefault(broker.id(), 0L),
+          view.problem(broker).orElse(null));
+    }
     return rows;
   }
 
-  private static String hint(ClusterView view) {
-    int unhealthy = view.unhealthyCount();
-    String shown =
-        unhealthy == 0
-            ? "All are ok"
-            : unhealthy <= MOST_ROWS
-                ? "Those that are not ok are shown"
-                : "The first " + MOST_ROWS + " of " + unhealthy + " that are not ok are shown";
-    return "\n"
-        + Formats.count(view.partitionCount(), "partition")
-        + ". "
-        + shown
-        + "; each of them: --all, or --output json";
+  private static Rows partitionRows(ClusterView view, List<RaftGroupView> groups) {
+    var rows =
+        Rows.of(
+            "topic",
+            "partition",
+            "leader",
+            "term",
+            "replicas",
+            "logEndOffset",
+            "highWatermark",
+            "lag",
+            "health");
+    for (RaftGroupView group : groups) {
+      Optional<ReplicaStatus> offsets = group.isMetadata() ? Optional.empty() : group.leader();
+      List<String> problems = view.problems(group);
+      rows.add(
+          group.topic(),
+          group.partition(),
+          group.leaderId(),
+          group.term(),
+          group.brokers(),
+          offsets.map(ReplicaStatus::getLogEnd).orElse(null),
+          offsets.map(ReplicaStatus::getCommittedEnd).orElse(null),
+          group.lags(),
+          problems.isEmpty() ? "ok" : String.join("; ", problems));
+    }
+    return rows;
+  }
+
+  private static Rows topicRows(ClusterView view) {
+    var rows = Rows.of("topic", "partitions", "leadersPerBroker", "maxLag", "unhealthy");
+    var topics = view.groups().stream().collect(Collectors.groupingBy(RaftGroupView::topic));
+    for (List<RaftGroupView> groups : new TreeMap<>(topics).values()) {
+      Stream<Long> lags = groups.stream().flatMap(group -> group.lags().stream());
+      rows.add(
+          groups.get(0).topic(),
+          groups.size(),
+          List.copyOf(countLeaders(groups).entrySet()),
+          lags.filter(Objects::nonNull).max(Long::compare).orElse(null),
+          groups.stream().filter(group -> !view.problems(group).isEmpty()).count());
+    }
+    return rows;
+  }
+
+  private static Map<Integer, Long> countLeaders(List<RaftGroupView> groups) {
+    return groups.stream()
+        .filter(group -> group.leaderId() != null)
+        .collect(Collectors.groupingBy(RaftGroupView::leaderId, Collectors.counting()));
+  }
+
+  private static Rows faultRows(ClusterView view) {
+    var rows =
+        Rows.of("broker", "from", "to", "dropped", "latencyMillis", "jitterMillis", "lossPercent");
+    for (ClusterView.Fault fault : view.faults()) {
+      FlowFaults flow = fault.flow();
+      rows.add(
+          fault.broker(),
+          fault.from(),
+          fault.to(),
+          flow.getDropped(),
+          flow.getLatencyMillis(),
+          flow.getJitterMillis(),
+          flow.getLossPercent());
+    }
+    return rows;
+  }
+
+  private static Rows lossRows(ClusterView view) {
+    var rows = Rows.of("partition", "loss");
+    for (PossibleLoss loss : view.acceptedLosses()) {
+      String partition = loss.getTopic() + "/" + loss.getPartition();
+      rows.add(loss.getTopic().isEmpty() ? loss.getGroup() : partition, loss.getText());
+    }
+    return rows;
   }
 }

@@ -11,7 +11,7 @@ import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.log.SegmentWalk;
 import io.millrace.broker.log.StoredBatch;
 import io.millrace.broker.raft.storage.HardStateInspector;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.UsageException;
@@ -36,7 +36,7 @@ import picocli.CommandLine.Option;
 final class DumpCommand implements Callable<Integer> {
   private static final int LOOK_AT_OUTPUT_EVERY = 256;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private StoredPlace place;
 
@@ -69,16 +69,17 @@ final class DumpCommand implements Callable<Integer> {
   private boolean damaged;
   private long printed;
 
-  DumpCommand(MillraceCommand root) {
-    this.root = root;
+  DumpCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     check();
-    path = place.resolve(root);
+    path = place.resolve(context);
     StoredFiles.Kind kind = LiveFiles.kindOf(path);
-    printer = new DumpPrinter(root.output().format(), root.terminal().out(), annotate, records);
+    printer =
+        new DumpPrinter(context.output().format(), context.terminal().out(), annotate, records);
     try {
       switch (kind) {
         case SEGMENT -> dump(path, LiveFiles.isNewest(path));
@@ -94,7 +95,7 @@ final class DumpCommand implements Callable<Integer> {
     } catch (LogFormatException e) {
       throw new CommandException(e.getMessage(), e);
     } finally {
-      root.terminal().out().flush();
+      context.terminal().out().flush();
     }
     return damaged ? ExitCodes.FAILED : ExitCodes.OK;
   }
@@ -122,9 +123,9 @@ final class DumpCommand implements Callable<Integer> {
       try {
         dump(segments.get(i), newest);
       } catch (NoSuchFileException e) {
-        root.progress().step(segments.get(i) + " was removed meanwhile");
+        context.progress().step(segments.get(i) + " was removed meanwhile");
       } catch (SegmentChangedException e) {
-        root.progress().step(segments.get(i) + " was cut meanwhile: " + e.getMessage());
+        context.progress().step(segments.get(i) + " was cut meanwhile: " + e.getMessage());
       }
     }
   }
@@ -174,7 +175,7 @@ final class DumpCommand implements Callable<Integer> {
 
   /** As with {@code log dump ... | head}: the rest would be read for nothing. */
   private void endIfNobodyReads() {
-    if (++printed % LOOK_AT_OUTPUT_EVERY == 0 && root.terminal().out().checkError()) {
+    if (++printed % LOOK_AT_OUTPUT_EVERY == 0 && context.terminal().out().checkError()) {
       limit = 0;
     }
   }
@@ -201,6 +202,6 @@ final class DumpCommand implements Callable<Integer> {
       throw new CommandException(path + " does not begin as a votes file");
     }
     damaged = !copy.clean();
-    root.output().fields(VotesText.fields(copy));
+    context.output().fields(VotesText.fields(copy));
   }
 }

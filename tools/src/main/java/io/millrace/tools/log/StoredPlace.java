@@ -3,10 +3,9 @@ package io.millrace.tools.log;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.LocalCluster;
@@ -45,13 +44,13 @@ final class StoredPlace {
    *
    * @throws CommandException when there is no such partition or replica
    */
-  Path resolve(MillraceCommand root) throws IOException, InterruptedException {
+  Path resolve(CommandContext context) throws IOException, InterruptedException {
     if (text.isBlank()) {
       throw new UsageException("PATH is empty; name a file, a directory, or TOPIC/P");
     }
     Path path = Path.of(text);
     var partition = PartitionName.find(text);
-    if (Files.exists(path) || partition.isEmpty() || !root.home().hasCluster()) {
+    if (Files.exists(path) || partition.isEmpty() || !context.home().hasCluster()) {
       if (broker != null) {
         throw new UsageException(
             "--broker "
@@ -62,16 +61,15 @@ final class StoredPlace {
       }
       return path;
     }
-    return directory(root.home(), partition.get());
+    return directory(context.home(), partition.get());
   }
 
   private Path directory(ClusterHome home, TopicPartition wanted)
       throws IOException, InterruptedException {
     LocalCluster cluster = LocalCluster.open(home);
-    cluster.requireRunning();
+
     TopicDescription topic;
-    try (MillraceClient client =
-        ConnectOptions.connect(cluster.file().addresses(), REQUEST_LIMIT)) {
+    try (MillraceClient client = cluster.connect(REQUEST_LIMIT)) {
       topic = Topics.existing(client.admin(), wanted.topic(), REQUEST_LIMIT);
     }
     Topics.requirePartition(topic.name(), wanted.partition(), topic.partitions().size());

@@ -11,7 +11,7 @@ import io.millrace.broker.log.RatePacer;
 import io.millrace.broker.log.SegmentVerifier;
 import io.millrace.broker.log.SegmentVerifier.Patience;
 import io.millrace.broker.raft.storage.HardStateInspector;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -38,7 +38,7 @@ import picocli.CommandLine.Option;
       "Nothing is changed, and the broker may run. Exit code 1 if damage is found."
     })
 final class VerifyCommand implements Callable<Integer> {
-  private final MillraceCommand root;
+  private final CommandContext context;
   private final Patience patience = LiveFiles.patience();
   private Path path;
 
@@ -51,8 +51,8 @@ final class VerifyCommand implements Callable<Integer> {
       description = "Read so much a second at most, as 50m, to leave the disk to others")
   private Long bytesPerSecond;
 
-  VerifyCommand(MillraceCommand root) {
-    this.root = root;
+  VerifyCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -61,10 +61,10 @@ final class VerifyCommand implements Callable<Integer> {
       throw new UsageException(
           "--rate " + bytesPerSecond + " is below 1; leave it out for no limit");
     }
-    path = place.resolve(root);
+    path = place.resolve(context);
     StoredFiles.Kind kind = LiveFiles.kindOf(path);
     var result = new VerifyResult(path);
-    Progress progress = root.progress();
+    Progress progress = context.progress();
     try {
       switch (kind) {
         case SEGMENT -> verifySegment(result, pacer(progress, bytesOf(List.of(path))));
@@ -76,7 +76,7 @@ final class VerifyCommand implements Callable<Integer> {
     } finally {
       progress.clear();
     }
-    root.output().fields(result.fields());
+    context.output().fields(result.fields());
     return result.damages() == 0 ? ExitCodes.OK : ExitCodes.FAILED;
   }
 

@@ -4,8 +4,8 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
           + " permanently lost broker."
     })
 public final class DecommissionCommand implements Callable<Integer> {
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
   @Mixin private WaitOptions wait;
@@ -43,8 +43,8 @@ public final class DecommissionCommand implements Callable<Integer> {
       description = "Remove a decommissioned and stopped broker from the cluster")
   private boolean forget;
 
-  DecommissionCommand(MillraceCommand root) {
-    this.root = root;
+  DecommissionCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -52,7 +52,7 @@ public final class DecommissionCommand implements Callable<Integer> {
     if (cancel && forget) {
       throw new UsageException("--cancel and --forget are mutually exclusive");
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Admin admin = client.admin();
       if (cancel || forget) {
         Calls.await(
@@ -62,7 +62,8 @@ public final class DecommissionCommand implements Callable<Integer> {
                     ? DecommissionAction.DECOMMISSION_CANCEL
                     : DecommissionAction.DECOMMISSION_FORGET),
             connect.requestTimeout());
-        root.progress()
+        context
+            .progress()
             .step(
                 cancel
                     ? "broker " + broker + " is no longer being decommissioned"
@@ -72,8 +73,9 @@ public final class DecommissionCommand implements Callable<Integer> {
       Calls.await(
           admin.decommission(broker, DecommissionAction.DECOMMISSION_BEGIN),
           connect.requestTimeout());
-      if (wait.await(() -> remaining(admin), root.progress())) {
-        root.progress()
+      if (wait.await(() -> remaining(admin), context.progress())) {
+        context
+            .progress()
             .step(
                 "broker "
                     + broker

@@ -1,9 +1,6 @@
 package io.millrace.tools.partition;
 
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** The {@code millrace partition} command group. */
 @Command(
@@ -15,11 +12,4 @@ import picocli.CommandLine.Spec;
       PartitionSalvageCommand.class,
       RecoverCommand.class
     })
-public final class PartitionCommand implements Runnable {
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'partition'");
-  }
-}
+public final class PartitionCommand {}

@@ -7,8 +7,8 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -48,7 +48,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
   private static final List<String> COLUMNS =
       List.of("broker", "state", "damagedOffsets", "keptToOffset", "readableToOffset", "waitsFor");
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -68,8 +68,8 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       description = "Accept the loss of records at or after this offset. Default: report only")
   private Long acceptLossFrom;
 
-  PartitionSalvageCommand(MillraceCommand root) {
-    this.root = root;
+  PartitionSalvageCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -77,7 +77,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
     if (acceptLossFrom != null && acceptLossFrom < 0) {
       throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Admin admin = client.admin();
       TopicDescription described = Topics.existing(admin, topic, connect.requestTimeout());
       Topics.requirePartition(topic, partition, described.partitions().size());
@@ -96,7 +96,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       if (acceptLossFrom != null) {
         fields.put("salvaging", execute(admin, replicas, group, plans));
       }
-      root.output().fields(fields);
+      context.output().fields(fields);
       return loss == null ? ExitCodes.FAILED : ExitCodes.OK;
     }
   }
@@ -200,7 +200,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       try {
         responses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
-        root.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
+        context.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     return responses;

@@ -11,8 +11,8 @@ import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.PartitionDigestsResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
@@ -51,7 +51,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
   /** A broker reads up to 64 MiB per request. */
   private static final Duration DIGEST_TIMEOUT = Duration.ofSeconds(60);
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -64,8 +64,8 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       description = "Partition to verify. Default: all")
   private Integer partition;
 
-  PartitionVerifyCommand(MillraceCommand root) {
-    this.root = root;
+  PartitionVerifyCommand(CommandContext context) {
+    this.context = context;
   }
 
   /** The result for one partition. An empty problem means that the replicas are equal. */
@@ -79,7 +79,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
   public Integer call() throws InterruptedException {
     var rows = new Rows(List.of("partition", "brokers", "firstEntry", "lastEntry", "result"));
     boolean equal = true;
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Admin admin = client.admin();
       TopicDescription described = Topics.existing(admin, topic, connect.requestTimeout());
       if (partition != null) {
@@ -104,7 +104,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("topic", topic);
     fields.put("partitions", rows);
-    root.output().fields(fields);
+    context.output().fields(fields);
     return equal ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
@@ -117,7 +117,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       try {
         statuses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
       } catch (MillraceException e) {
-        root.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
+        context.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     return statuses;

@@ -7,8 +7,8 @@ import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
       "Partitions stay available. Each new replica catches up before the old one is" + " removed."
     })
 final class ReassignCommand implements Callable<Integer> {
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
   @Mixin private WaitOptions wait;
@@ -84,8 +84,8 @@ final class ReassignCommand implements Callable<Integer> {
   @Option(names = "--apply", description = "Execute the plan and wait for completion")
   private boolean apply;
 
-  ReassignCommand(MillraceCommand root) {
-    this.root = root;
+  ReassignCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -105,11 +105,11 @@ final class ReassignCommand implements Callable<Integer> {
     if (partition != null && task.brokers == null) {
       throw new UsageException("--partition " + partition + " requires --brokers");
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Admin admin = client.admin();
       if (task.progress) {
         var changing = Reassignments.partitions(Reassignments.metadata(admin, request()));
-        root.output().rows(Reassignments.rows(admin, changing, request()));
+        context.output().rows(Reassignments.rows(admin, changing, request()));
         return ExitCodes.OK;
       }
       if (task.cancel) {
@@ -121,9 +121,9 @@ final class ReassignCommand implements Callable<Integer> {
       print(plan);
       if (apply && !plan.isEmpty()) {
         Calls.await(admin.reassign(plan), request());
-        if (wait.await(() -> remaining(admin, plan), root.progress())) {
+        if (wait.await(() -> remaining(admin, plan), context.progress())) {
           requireDone(plan, Reassignments.metadata(admin, request()));
-          root.progress().step("reassignment complete");
+          context.progress().step("reassignment complete");
         }
       }
       return ExitCodes.OK;
@@ -187,11 +187,12 @@ final class ReassignCommand implements Callable<Integer> {
     plan.forEach(
         move ->
             rows.add(move.getTopic(), move.getPartition(), move.getFromList(), move.getToList()));
-    root.output().rows(rows);
+    context.output().rows(rows);
     if (plan.isEmpty()) {
-      root.progress().step("no replicas need to move");
+      context.progress().step("no replicas need to move");
     } else if (!apply) {
-      root.progress()
+      context
+          .progress()
           .step(
               "the plan moves "
                   + Formats.count(plan.size(), "partition")
@@ -242,7 +243,7 @@ final class ReassignCommand implements Callable<Integer> {
             .filter(each -> topics.isEmpty() || topics.contains(each.topic()))
             .toList();
     if (changing.isEmpty()) {
-      root.progress().step("no reassignments in progress");
+      context.progress().step("no reassignments in progress");
       return;
     }
     Calls.await(
@@ -251,7 +252,9 @@ final class ReassignCommand implements Callable<Integer> {
                 .map(each -> new TopicPartition(each.topic(), each.partition()))
                 .toList()),
         request());
-    root.progress().step(describeCancellation(changing, Reassignments.metadata(admin, request())));
+    context
+        .progress()
+        .step(describeCancellation(changing, Reassignments.metadata(admin, request())));
   }
 
   /** Summarizes a cancellation. A move cannot be reverted if its original broker was removed. */

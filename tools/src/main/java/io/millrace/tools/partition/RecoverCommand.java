@@ -12,8 +12,8 @@ import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -48,7 +48,7 @@ import picocli.CommandLine.Parameters;
     })
 final class RecoverCommand implements Callable<Integer> {
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -96,8 +96,8 @@ final class RecoverCommand implements Callable<Integer> {
       description = "Confirm with this cluster id instead of prompting")
   private String clusterId;
 
-  RecoverCommand(MillraceCommand root) {
-    this.root = root;
+  RecoverCommand(CommandContext context) {
+    this.context = context;
   }
 
   record Group(String topic, int partition) {
@@ -115,7 +115,7 @@ final class RecoverCommand implements Callable<Integer> {
     if (subject.partition != null) {
       PartitionName.parse(subject.partition); // Validate before connecting.
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Admin admin = client.admin();
       ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
       int brokerId = broker == null ? cluster.respondingBroker() : broker;
@@ -125,7 +125,7 @@ final class RecoverCommand implements Callable<Integer> {
       }
       List<Group> groups = groups(admin, brokerId);
       if (groups.isEmpty()) {
-        root.progress().step("every partition has a leader");
+        context.progress().step("every partition has a leader");
         return ExitCodes.OK;
       }
       Map<Group, RecoverGroupResponse> reports = new LinkedHashMap<>();
@@ -141,16 +141,17 @@ final class RecoverCommand implements Callable<Integer> {
         }
       }
       print(reports);
-      skipped.forEach(root.progress()::step);
+      skipped.forEach(context.progress()::step);
       if (!unsafe) {
-        root.progress()
+        context
+            .progress()
             .step("nothing was changed; use --unsafe to recover from the chosen replicas");
         return reports.isEmpty() ? ExitCodes.FAILED : ExitCodes.OK;
       }
       String name = clusterId == null ? promptForClusterId(cluster.clusterId()) : clusterId;
       for (Group group : reports.keySet()) {
         RecoverGroupResponse done = request(admin, brokerId, group, name);
-        root.progress().step(group + ": " + done.getText());
+        context.progress().step(group + ": " + done.getText());
       }
       return skipped.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
     }
@@ -249,18 +250,19 @@ final class RecoverCommand implements Callable<Integer> {
                 held.getBroker() == response.getChosen());
           }
         });
-    root.output().rows(rows);
+    context.output().rows(rows);
   }
 
   private String promptForClusterId(String expected) throws IOException {
-    root.progress()
+    context
+        .progress()
         .step(
             "Acknowledged records stored only on the lost brokers will be lost. To"
                 + " continue, type the cluster id, "
                 + expected
                 + ":");
     var in =
-        new BufferedReader(new InputStreamReader(root.terminal().in(), StandardCharsets.UTF_8));
+        new BufferedReader(new InputStreamReader(context.terminal().in(), StandardCharsets.UTF_8));
     String typed = in.readLine();
     if (typed == null || !typed.strip().equals(expected)) {
       throw new CommandException("the cluster id does not match; nothing was changed");

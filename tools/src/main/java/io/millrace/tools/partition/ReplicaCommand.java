@@ -2,32 +2,23 @@ package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.PartitionName;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** The {@code millrace replica} command group. */
 @Command(
     name = "replica",
     description = "Manage a single replica of a partition.",
     subcommands = ReplicaCommand.Rebuild.class)
-public final class ReplicaCommand implements Runnable {
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'replica'");
-  }
+public final class ReplicaCommand {
 
   @Command(
       name = "rebuild",
@@ -36,7 +27,7 @@ public final class ReplicaCommand implements Runnable {
         "Fails unless the other in-sync replicas form a majority."
       })
   static final class Rebuild implements Callable<Integer> {
-    private final MillraceCommand root;
+    private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
@@ -50,17 +41,18 @@ public final class ReplicaCommand implements Runnable {
         description = "Broker that hosts the replica")
     private int broker;
 
-    Rebuild(MillraceCommand root) {
-      this.root = root;
+    Rebuild(CommandContext context) {
+      this.context = context;
     }
 
     @Override
     public Integer call() throws InterruptedException {
       TopicPartition named = PartitionName.parse(partition);
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         Calls.await(client.admin().rebuildReplica(named, broker), connect.requestTimeout());
       }
-      root.progress()
+      context
+          .progress()
           .step(
               "the replica of "
                   + partition

@@ -3,7 +3,6 @@ package io.millrace.tools.partition;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
-import io.millrace.tools.cli.Quantities;
 import java.time.Duration;
 import picocli.CommandLine.Option;
 
@@ -18,7 +17,6 @@ final class WaitOptions {
       names = "--timeout",
       paramLabel = "TIME",
       defaultValue = "1h",
-      converter = Quantities.DurationConverter.class,
       description =
           "Maximum wait. The reassignment continues afterwards. Default: ${DEFAULT-VALUE}")
   private Duration timeout;

@@ -9,13 +9,12 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.cli.Waits;
@@ -72,7 +71,7 @@ public final class QuickstartCommand implements Callable<Integer> {
   private static final int MAX_LINE_BYTES = 1024 * 1024;
   private static final int PREFETCH_RECORDS = 20_000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
   private final long startNanos = System.nanoTime();
 
   @Option(
@@ -96,8 +95,8 @@ public final class QuickstartCommand implements Callable<Integer> {
       description = "Heap of each broker that is started, as Java's -Xmx. Default: 512m")
   private String heap;
 
-  QuickstartCommand(MillraceCommand root) {
-    this.root = root;
+  QuickstartCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -110,12 +109,12 @@ public final class QuickstartCommand implements Callable<Integer> {
                   ? " is too few to kill a broker amid; give 100 or more"
                   : " is above " + MOST_LINES + ": they are compared in memory"));
     }
-    LocalCluster.requireHeapSize(heap);
+
     LocalCluster cluster = cluster();
     try (MillraceClient client =
         ConnectOptions.connect(cluster.file().addresses(), REQUEST_TIMEOUT)) {
       TopicDescription topic = topic(client);
-      Path text = cluster.home().directory().resolve("quickstart").resolve("orders.tsv");
+      Path text = context.home().directory().resolve("quickstart").resolve("orders.tsv");
       QuickstartText.write(text, lines);
       say("text: %s, %s lines, %s", text, Formats.count(lines), Formats.bytes(Files.size(text)));
       int victim = send(client, cluster, topic, text);
@@ -126,22 +125,22 @@ public final class QuickstartCommand implements Callable<Integer> {
 
   private LocalCluster cluster() throws IOException, InterruptedException {
     // A new cluster is there to be tried out, faults in its network included.
-    Boolean faults = root.home().hasCluster() ? null : Boolean.TRUE;
+    Boolean faults = context.home().hasCluster() ? null : Boolean.TRUE;
     LocalCluster cluster =
         LocalCluster.openOrCreate(
-            root.home(), new LocalCluster.Plan(null, basePort, null, heap, List.of(), faults));
+            context.home(), new LocalCluster.Settings(null, basePort, null, heap, faults));
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
       throw new CommandException(
-          root.home().directory()
+          context.home().directory()
               + " holds a cluster of "
               + Formats.count(brokers, "broker")
               + ", quickstart needs "
               + REPLICAS
               + "; choose another directory with --home");
     }
-    say("cluster in %s", root.home().directory());
-    cluster.up(START_LIMIT, root.progress());
+    say("cluster in %s", context.home().directory());
+    cluster.up(null, START_LIMIT, context.progress());
     say("cluster is up: %s", String.join(", ", cluster.file().addresses()));
     return cluster;
   }
@@ -176,11 +175,11 @@ public final class QuickstartCommand implements Callable<Integer> {
               lines / SECONDS_OF_SENDING,
               SEND_LIMIT.toMillis());
       say("sending, each line under the key before its tab");
-      Progress progress = root.progress();
+      Progress progress = context.progress();
       Future<Void> sending =
           thread.submit(
               () -> {
-                run.run(new LineReader(in, MAX_LINE_BYTES), new Progress(root.terminal(), true));
+                run.run(new LineReader(in, MAX_LINE_BYTES), new Progress(context.terminal(), true));
                 return null;
               });
       int victim = disturb(client, cluster, topic, run, sending, progress);
@@ -217,7 +216,7 @@ public final class QuickstartCommand implements Callable<Integer> {
             .get(0);
     int victim = first.leader() == 0 ? first.replicas().get(0).broker() : first.leader();
     long doneBefore = run.outcomes().done();
-    cluster.kill(victim);
+    cluster.broker(victim).kill();
     say(
         "kill -9 of broker %d, leader of partition %d, after %s acknowledged lines",
         victim, first.partition(), Formats.count(doneBefore));
@@ -263,7 +262,7 @@ public final class QuickstartCommand implements Callable<Integer> {
   private KeyedComparison.Result readBack(
       MillraceClient client, LocalCluster cluster, TopicDescription topic, Path text)
       throws IOException, InterruptedException {
-    Path copy = cluster.home().directory().resolve("quickstart").resolve("read-back.tsv");
+    Path copy = context.home().directory().resolve("quickstart").resolve("read-back.tsv");
     List<TopicPartition> partitions =
         topic.partitions().stream()
             .map(partition -> new TopicPartition(topic.name(), partition.partition()))
@@ -291,7 +290,7 @@ public final class QuickstartCommand implements Callable<Integer> {
       reader.assign(partitions);
       reader.seekToEarliest(partitions);
       new ConsumeRun(reader, compared, out, new ConsumeRun.Limits(ends, 0, READ_IDLE_LIMIT))
-          .run(root.progress());
+          .run(context.progress());
     }
     KeyedComparison.Result result = comparison.result();
     say("read back: %s records, written to %s", Formats.count(result.got()), copy);
@@ -310,7 +309,7 @@ public final class QuickstartCommand implements Callable<Integer> {
         Formats.count(result.outOfOrder()),
         Formats.count(result.foreign()),
         result.same() ? "the same" : "NOT THE SAME");
-    if (root.output().format() == Output.Format.table) {
+    if (context.output().isTable()) {
       hints(topic.name(), victim);
     } else {
       var fields = new LinkedHashMap<String, Object>();
@@ -323,13 +322,13 @@ public final class QuickstartCommand implements Callable<Integer> {
       fields.put("outOfOrder", result.outOfOrder());
       fields.put("foreign", result.foreign());
       fields.put("seconds", seconds());
-      root.output().fields(fields);
+      context.output().fields(fields);
     }
     return result.same() ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
   private void hints(String topic, int victim) {
-    root.output().message("\nThe cluster stays up. What to try next:");
+    context.output().message("\nThe cluster stays up. What to try next:");
     hint("cluster status", "brokers, leaders, lags, health");
     hint("consume " + topic + " --max 5 --format '%p:%o %k %v'", "some records with their places");
     hint("topic describe " + topic, "its settings, and what they promise");
@@ -339,11 +338,13 @@ public final class QuickstartCommand implements Callable<Integer> {
   }
 
   private void hint(String command, String what) {
-    root.output().message(String.format("  bin/millrace %-58s %s", command, what));
+    context.output().message(String.format("  bin/millrace %-58s %s", command, what));
   }
 
   private void say(String format, Object... values) {
-    root.output().message(String.format("%6.1f s  %s", seconds(), String.format(format, values)));
+    context
+        .output()
+        .message(String.format("%6.1f s  %s", seconds(), String.format(format, values)));
   }
 
   private double seconds() {

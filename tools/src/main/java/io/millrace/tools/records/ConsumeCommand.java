@@ -6,10 +6,9 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.BrokerWatch;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -50,7 +49,7 @@ public final class ConsumeCommand implements Callable<Integer> {
 
   private static final int POLL_RECORDS = 5_000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -85,7 +84,6 @@ public final class ConsumeCommand implements Callable<Integer> {
   @Option(
       names = "--timeout",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description =
           "Longest time without a record: with --follow or --group the end, otherwise a failure."
               + " Default: none with --follow, otherwise 30s")
@@ -109,8 +107,8 @@ public final class ConsumeCommand implements Callable<Integer> {
 
   @Mixin private GroupOptions group;
 
-  ConsumeCommand(MillraceCommand root) {
-    this.root = root;
+  ConsumeCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -129,7 +127,7 @@ public final class ConsumeCommand implements Callable<Integer> {
     if (asGroup) {
       group.requireSense(topic, start, max);
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       if (asGroup) {
         return consumeInGroup(client, start, recordFormat);
       }
@@ -156,17 +154,16 @@ public final class ConsumeCommand implements Callable<Integer> {
             client,
             group.config(topic, start),
             recordFormat,
-            root.terminal().out(),
+            context.terminal().out(),
             new GroupConsumeRun.Behaviour(
                 group.workNanos(),
                 group.failShare(),
                 max == null ? 0 : max,
                 timeout == null ? Duration.ZERO : timeout));
-    try (var interrupts = new Interrupts(root, run::stop, GROUP_GRACE_MILLIS)) {
-      ConsumerStats stats = run.run(root.progress());
-      root.progress().step("ended: " + run.summary(stats));
-      return ExitCodes.OK;
-    }
+    context.onSignal(run::stop, Duration.ofMillis(GROUP_GRACE_MILLIS));
+    ConsumerStats stats = run.run(context.progress());
+    context.progress().step("ended: " + run.summary(stats));
+    return ExitCodes.OK;
   }
 
   private int read(
@@ -180,24 +177,23 @@ public final class ConsumeCommand implements Callable<Integer> {
         new ConsumeRun(
             reader,
             recordFormat,
-            root.terminal().out(),
+            context.terminal().out(),
             new ConsumeRun.Limits(ends, max == null ? 0 : max, idle),
             () -> {
               watch.look();
               return watch.silence();
             });
-    try (var interrupts = new Interrupts(root, run::stop, INTERRUPT_GRACE_MILLIS)) {
-      long records = run.run(root.progress());
-      root.progress().step(Formats.count(records, "record") + " read");
-      return ExitCodes.OK;
-    }
+    context.onSignal(run::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+    long records = run.run(context.progress());
+    context.progress().step(Formats.count(records, "record") + " read");
+    return ExitCodes.OK;
   }
 
   private String formatName() {
     if (format != null) {
       return format;
     }
-    return root.output().format() == Output.Format.json ? "json" : "value";
+    return context.output().format() == Output.Format.json ? "json" : "value";
   }
 
   private List<TopicPartition> wanted(MillraceClient client, StartPoint start)

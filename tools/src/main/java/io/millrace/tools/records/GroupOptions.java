@@ -6,7 +6,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import java.util.regex.Matcher;
@@ -61,7 +60,6 @@ final class GroupOptions {
   @Option(
       names = "--work",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "With --group: pretend that handling a record takes so long. Default: 0")
   private Duration work;
 

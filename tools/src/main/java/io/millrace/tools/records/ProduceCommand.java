@@ -4,13 +4,11 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.RecordHeader;
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.SignalException;
@@ -46,7 +44,7 @@ public final class ProduceCommand implements Callable<Integer> {
 
   private static final Duration REPORT_TIME = Duration.ofSeconds(5);
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
   @Mixin private ProducerOptions producerOptions;
@@ -84,8 +82,8 @@ public final class ProduceCommand implements Callable<Integer> {
       description = "At most so many records per second. Default: as fast as they are taken")
   private double rate;
 
-  ProduceCommand(MillraceCommand root) {
-    this.root = root;
+  ProduceCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -98,11 +96,11 @@ public final class ProduceCommand implements Callable<Integer> {
     var target = new ProduceRun.Target(topic, partition, parseHeaders(headers));
     var config = producerOptions.config(connect.requestTimeout());
     requireReadable();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       requirePartition(client, target, connect.requestTimeout());
       try (Producer producer = client.producer(config)) {
-        if (file == null && root.terminal().inIsTerminal()) {
-          root.progress().step("each line is a record; end with Ctrl-D");
+        if (file == null && context.terminal().inIsTerminal()) {
+          context.progress().step("each line is a record; end with Ctrl-D");
         }
         var run =
             new ProduceRun(
@@ -115,51 +113,51 @@ public final class ProduceCommand implements Callable<Integer> {
   }
 
   private int send(ProduceRun run, LineReader lines) throws IOException, InterruptedException {
-    Progress progress = root.progress();
+    Progress progress = context.progress();
     // Every record under way is decided by its delivery timeout; then there is time to say how.
     long graceMillis = producerOptions.deliveryTimeout().plus(REPORT_TIME).toMillis();
-    try (var interrupts = new Interrupts(root, run::stop, graceMillis)) {
-      CommandException badLine = null;
-      try {
-        run.run(lines, progress);
-      } catch (CommandException e) {
-        badLine = e;
-      }
-      report(run);
-      Outcomes outcomes = run.outcomes();
-      if (badLine != null) {
-        throw new CommandException(
-            badLine.getMessage()
-                + " ("
-                + Formats.count(run.sent(), "line")
-                + " before it: "
-                + summary(outcomes)
-                + ")");
-      }
-      if (outcomes.failed() > 0) {
-        throw new CommandException(failureText(outcomes, run.sent()));
-      }
-      if (outcomes.done() < run.sent()) {
-        throw new CommandException(
-            Formats.count(run.sent() - outcomes.done(), "record")
-                + " got no answer, so their outcome is unknown: "
-                + summary(outcomes));
-      }
-      if (!run.atEnd()) {
-        throw new SignalException(
-            run.sent() == 0
-                ? "before the first line; nothing was sent"
-                : "after line " + Formats.count(run.sent()) + "; later lines were not sent");
-      }
-      return ExitCodes.OK;
+    context.onSignal(run::stop, Duration.ofMillis(graceMillis));
+    CommandException badLine = null;
+    try {
+      run.run(lines, progress);
+    } catch (CommandException e) {
+      badLine = e;
     }
+    report(run);
+    Outcomes outcomes = run.outcomes();
+    if (badLine != null) {
+      throw new CommandException(
+          badLine.getMessage()
+              + " ("
+              + Formats.count(run.sent(), "line")
+              + " before it: "
+              + summary(outcomes)
+              + ")");
+    }
+    if (outcomes.failed() > 0) {
+      throw new CommandException(failureText(outcomes, run.sent()));
+    }
+    if (outcomes.done() < run.sent()) {
+      throw new CommandException(
+          Formats.count(run.sent() - outcomes.done(), "record")
+              + " got no answer, so their outcome is unknown: "
+              + summary(outcomes));
+    }
+    if (!run.atEnd()) {
+      throw new SignalException(
+          run.sent() == 0
+              ? "before the first line; nothing was sent"
+              : "after line " + Formats.count(run.sent()) + "; later lines were not sent");
+    }
+    return ExitCodes.OK;
   }
 
   private void report(ProduceRun run) {
     Outcomes outcomes = run.outcomes();
     double seconds = Math.max(run.seconds(), 1e-3);
-    if (root.output().format() == Output.Format.table) {
-      root.progress()
+    if (context.output().isTable()) {
+      context
+          .progress()
           .step(
               summary(outcomes)
                   + " in "
@@ -170,7 +168,8 @@ public final class ProduceCommand implements Callable<Integer> {
                   + Formats.bytes(run.bytes() / seconds)
                   + "/s");
       for (Outcomes.Failure failure : outcomes.failures()) {
-        root.terminal()
+        context
+            .terminal()
             .err()
             .println(
                 "  "
@@ -192,7 +191,7 @@ public final class ProduceCommand implements Callable<Integer> {
     fields.put("bytes", run.bytes());
     fields.put("seconds", seconds);
     fields.put("errors", outcomes.failureRows());
-    root.output().fields(fields);
+    context.output().fields(fields);
   }
 
   private static String summary(Outcomes outcomes) {
@@ -245,7 +244,7 @@ public final class ProduceCommand implements Callable<Integer> {
       return Files.newInputStream(file);
     }
     // What comes through a pipe may be long in coming.
-    InputStream in = file == null ? root.terminal().in() : Files.newInputStream(file);
+    InputStream in = file == null ? context.terminal().in() : Files.newInputStream(file);
     return new StoppableInput(in, run.stopped());
   }
 

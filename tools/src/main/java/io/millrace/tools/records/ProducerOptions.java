@@ -33,7 +33,6 @@ public final class ProducerOptions {
   @Option(
       names = "--linger",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "How long a batch waits for more records. Default: 5ms")
   private Duration linger = Duration.ofMillis(5);
 
@@ -47,7 +46,6 @@ public final class ProducerOptions {
   @Option(
       names = "--delivery-timeout",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "How long a record may take, retries included. Default: 60s")
   private Duration deliveryTimeout = Duration.ofSeconds(60);
 
@@ -77,8 +75,8 @@ public final class ProducerOptions {
       throw new UsageException(
           "--buffer-bytes " + bufferBytes + " is below --batch-bytes " + batchBytes);
     }
-    Quantities.requireMillis("--linger", linger, Duration.ZERO, Duration.ofMinutes(1));
-    Quantities.requireMillis(
+    Quantities.requireInRange("--linger", linger, Duration.ZERO, Duration.ofMinutes(1));
+    Quantities.requireInRange(
         "--delivery-timeout",
         deliveryTimeout,
         Duration.ofMillis(1),

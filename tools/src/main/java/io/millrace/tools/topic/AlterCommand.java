@@ -3,8 +3,8 @@ package io.millrace.tools.topic;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.UsageException;
@@ -22,7 +22,7 @@ import picocli.CommandLine.Parameters;
     })
 final class AlterCommand implements Callable<Integer> {
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -31,8 +31,8 @@ final class AlterCommand implements Callable<Integer> {
 
   @Mixin private RetentionOptions retention;
 
-  AlterCommand(MillraceCommand root) {
-    this.root = root;
+  AlterCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -43,9 +43,10 @@ final class AlterCommand implements Callable<Integer> {
               + " --segment-time or --max-partition-bytes");
     }
     TopicChange change = retention.change();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       try {
-        root.output()
+        context
+            .output()
             .fields(
                 TopicCommand.described(
                     Calls.await(

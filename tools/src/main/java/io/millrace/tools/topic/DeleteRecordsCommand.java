@@ -5,8 +5,8 @@ import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
     })
 final class DeleteRecordsCommand implements Callable<Integer> {
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -60,14 +60,14 @@ final class DeleteRecordsCommand implements Callable<Integer> {
   @ArgGroup(multiplicity = "1")
   private Bound bound;
 
-  DeleteRecordsCommand(MillraceCommand root) {
-    this.root = root;
+  DeleteRecordsCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
     checkUsage();
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Duration timeout = connect.requestTimeout();
       TopicDescription described = Topics.existing(client.admin(), topic, timeout);
       Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
@@ -77,7 +77,7 @@ final class DeleteRecordsCommand implements Callable<Integer> {
       for (var deletion : deletions.entrySet()) {
         rows.add(topic, deletion.getKey().partition(), Calls.await(deletion.getValue(), timeout));
       }
-      root.output().rows(rows);
+      context.output().rows(rows);
     }
     return ExitCodes.OK;
   }

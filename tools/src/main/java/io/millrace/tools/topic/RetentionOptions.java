@@ -16,7 +16,6 @@ final class RetentionOptions {
   @Option(
       names = "--retention-time",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "Age at which records go, as in 7d; 0 = never, as in a new topic")
   private Duration retentionTime;
 
@@ -43,7 +42,6 @@ final class RetentionOptions {
   @Option(
       names = "--segment-time",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = {
         "Time after which a new segment file is begun, because only whole files go; 0 = only by",
         "size; in a new topic a tenth of its retention time, at most a day"

@@ -3,7 +3,7 @@ package io.millrace.tools.topic;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.produce.Murmur2;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import java.nio.charset.StandardCharsets;
@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "route", description = "Say to which partition records with a key go.")
 final class RouteCommand implements Callable<Integer> {
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -29,13 +29,13 @@ final class RouteCommand implements Callable<Integer> {
   @Option(names = "--key", required = true, paramLabel = "KEY", description = "The key, as UTF-8")
   private String key;
 
-  RouteCommand(MillraceCommand root) {
-    this.root = root;
+  RouteCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws InterruptedException {
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       TopicDescription described = Topics.existing(client.admin(), topic, connect.requestTimeout());
       int partition =
           Murmur2.partition(key.getBytes(StandardCharsets.UTF_8), described.partitions().size());
@@ -44,7 +44,7 @@ final class RouteCommand implements Callable<Integer> {
       fields.put("key", key);
       fields.put("partition", partition);
       fields.put("leader", described.partitions().get(partition).leader());
-      root.output().fields(fields);
+      context.output().fields(fields);
     }
     return ExitCodes.OK;
   }

@@ -8,8 +8,8 @@ import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
@@ -43,7 +43,7 @@ import picocli.CommandLine.Parameters;
       "A broker that does not answer is left out and named; exit code 1."
     })
 final class SizesCommand implements Callable<Integer> {
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -53,8 +53,8 @@ final class SizesCommand implements Callable<Integer> {
   @Option(names = "--segments", description = "List every segment of the topic's replicas")
   private boolean segments;
 
-  SizesCommand(MillraceCommand root) {
-    this.root = root;
+  SizesCommand(CommandContext context) {
+    this.context = context;
   }
 
   /** One broker's replica. */
@@ -65,7 +65,7 @@ final class SizesCommand implements Callable<Integer> {
     if (segments && topic == null) {
       throw new UsageException("--segments needs a TOPIC");
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       Function<BrokerReplica, String> directories =
           topic == null
               ? each -> null
@@ -85,7 +85,7 @@ final class SizesCommand implements Callable<Integer> {
       if (!unreachable.isEmpty()) {
         fields.put("brokersWithoutAnswer", unreachable);
       }
-      root.output().fields(fields);
+      context.output().fields(fields);
       return unreachable.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
     }
   }
@@ -106,7 +106,9 @@ final class SizesCommand implements Callable<Integer> {
             .forEach(status -> held.add(new BrokerReplica(response.getKey(), status)));
       } catch (MillraceException e) {
         unreachable.add(response.getKey());
-        root.progress().step("broker " + response.getKey() + " does not answer: " + e.getMessage());
+        context
+            .progress()
+            .step("broker " + response.getKey() + " does not answer: " + e.getMessage());
       }
     }
     held.sort(
@@ -147,7 +149,7 @@ final class SizesCommand implements Callable<Integer> {
   private Function<BrokerReplica, String> directories(UUID topicId) {
     return held -> {
       Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
-      Path whole = root.home().dataDirectory(held.broker()).resolve(relative);
+      Path whole = context.home().dataDirectory(held.broker()).resolve(relative);
       return (Files.isDirectory(whole) ? whole : relative).toString();
     };
   }

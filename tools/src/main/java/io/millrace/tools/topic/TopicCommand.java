@@ -5,8 +5,8 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -20,10 +20,7 @@ import java.util.function.Function;
 import java.util.regex.Pattern;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** {@code millrace topic ...}. */
 @Command(
@@ -40,26 +37,20 @@ import picocli.CommandLine.Spec;
       TopicCommand.Delete.class,
       DeleteRecordsCommand.class
     })
-public final class TopicCommand implements Runnable {
-  @Spec private CommandSpec spec;
-
-  @Override
-  public void run() {
-    throw new ParameterException(spec.commandLine(), "a command is missing after 'topic'");
-  }
+public final class TopicCommand {
 
   private abstract static class WithAdmin implements Callable<Integer> {
-    final MillraceCommand root;
+    final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
-    WithAdmin(MillraceCommand root) {
-      this.root = root;
+    WithAdmin(CommandContext context) {
+      this.context = context;
     }
 
     final <T> T request(Function<Admin, CompletableFuture<T>> operation)
         throws InterruptedException {
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         return Calls.await(operation.apply(client.admin()), connect.requestTimeout());
       }
     }
@@ -67,7 +58,7 @@ public final class TopicCommand implements Runnable {
     /** As {@link #request}, about a topic that must exist. */
     final <T> T requestForTopic(String topic, Function<Admin, CompletableFuture<T>> operation)
         throws InterruptedException {
-      try (MillraceClient client = connect.connect(root)) {
+      try (MillraceClient client = connect.connect(context)) {
         try {
           return Calls.await(operation.apply(client.admin()), connect.requestTimeout());
         } catch (MillraceException e) {
@@ -84,22 +75,22 @@ public final class TopicCommand implements Runnable {
 
     @Mixin private TopicSettingsOptions settings;
 
-    Create(MillraceCommand root) {
-      super(root);
+    Create(CommandContext context) {
+      super(context);
     }
 
     @Override
     public Integer call() throws InterruptedException {
       TopicSpec spec = settings.spec(topic);
-      root.output().fields(described(request(admin -> admin.createTopic(spec))));
+      context.output().fields(described(request(admin -> admin.createTopic(spec))));
       return ExitCodes.OK;
     }
   }
 
   @Command(name = "list", description = "List the topics.")
   static final class ListTopics extends WithAdmin {
-    ListTopics(MillraceCommand root) {
-      super(root);
+    ListTopics(CommandContext context) {
+      super(context);
     }
 
     @Override
@@ -109,7 +100,7 @@ public final class TopicCommand implements Runnable {
         rows.add(
             topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
       }
-      root.output().rows(rows);
+      context.output().rows(rows);
       return ExitCodes.OK;
     }
   }
@@ -121,13 +112,15 @@ public final class TopicCommand implements Runnable {
     @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
     private String topic;
 
-    Describe(MillraceCommand root) {
-      super(root);
+    Describe(CommandContext context) {
+      super(context);
     }
 
     @Override
     public Integer call() throws InterruptedException {
-      root.output().fields(described(requestForTopic(topic, admin -> admin.describeTopic(topic))));
+      context
+          .output()
+          .fields(described(requestForTopic(topic, admin -> admin.describeTopic(topic))));
       return ExitCodes.OK;
     }
   }
@@ -137,8 +130,8 @@ public final class TopicCommand implements Runnable {
     @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
     private String topic;
 
-    Delete(MillraceCommand root) {
-      super(root);
+    Delete(CommandContext context) {
+      super(context);
     }
 
     @Override
@@ -151,11 +144,12 @@ public final class TopicCommand implements Runnable {
                       .deleteTopic(topic)
                       // It is deleted, whether or not the others can be listed.
                       .thenCompose(done -> admin.listTopics().exceptionally(e -> List.of())));
-      root.progress().step("topic " + topic + " deleted");
+      context.progress().step("topic " + topic + " deleted");
       Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.(retry-\\d+|dlq)");
       List<String> left = others.stream().filter(ofGroups.asMatchPredicate()).toList();
       if (!left.isEmpty()) {
-        root.progress()
+        context
+            .progress()
             .step("what groups could not process of it is kept in " + String.join(", ", left));
       }
       return ExitCodes.OK;

@@ -54,7 +54,6 @@ public final class TopicSettingsOptions {
   @Option(
       names = "--fsync-interval",
       paramLabel = "TIME",
-      converter = Quantities.DurationConverter.class,
       description = "With --fsync interval: the longest time between two syncs")
   private Duration fsyncInterval;
 

@@ -19,13 +19,12 @@ import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
@@ -53,7 +52,7 @@ public final class WhereCommand implements Callable<Integer> {
   private static final int MAX_KEY_CHARS = 80;
   private static final int READ_MILLIS = 5_000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
@@ -77,7 +76,6 @@ public final class WhereCommand implements Callable<Integer> {
       names = "--search-time",
       paramLabel = "TIME",
       defaultValue = "10s",
-      converter = Quantities.DurationConverter.class,
       description = "Read them for at most so long. Default: 10s")
   private Duration searchTime;
 
@@ -86,8 +84,8 @@ public final class WhereCommand implements Callable<Integer> {
 
   private final List<String> errors = new ArrayList<>();
 
-  WhereCommand(MillraceCommand root) {
-    this.root = root;
+  WhereCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
@@ -96,7 +94,7 @@ public final class WhereCommand implements Callable<Integer> {
     if (searchRecords < 0) {
       throw new UsageException("--search-records " + searchRecords + " is below 0");
     }
-    try (MillraceClient client = connect.connect(root)) {
+    try (MillraceClient client = connect.connect(context)) {
       show(client, location);
     }
     if (!errors.isEmpty()) {
@@ -306,9 +304,10 @@ public final class WhereCommand implements Callable<Integer> {
           each.detail());
     }
     fields.put("groups", rows);
-    root.output().fields(fields);
+    context.output().fields(fields);
     if (statuses.isEmpty()) {
-      root.output()
+      context
+          .output()
           .message(
               onlyGroup == null
                   ? "no group has read this partition"

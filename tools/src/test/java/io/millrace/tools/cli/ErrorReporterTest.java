@@ -38,7 +38,8 @@ class ErrorReporterTest {
     assertThat(code).isEqualTo(ExitCodes.FAILED);
     assertThat(err.toString())
         .isEqualToIgnoringNewLines(
-            "millrace: unexpected IllegalStateException: the wheel; details: " + details);
+            "millrace: unexpected java.lang.IllegalStateException: the wheel is broken; details: "
+                + details);
     assertThat(Files.readString(details))
         .contains("millrace test", "is broken", "at io.millrace.tools.cli.ErrorReporterTest");
   }
@@ -47,11 +48,11 @@ class ErrorReporterTest {
   void aTypedErrorSaysWhenItsOutcomeIsUnknown() {
     report(
         new ExecutionException(
-            new MillraceException(ErrorCode.REQUEST_TIMEOUT, "no answer in 30000 ms")));
+            new MillraceException(ErrorCode.REQUEST_TIMEOUT, "no response in 30000 ms")));
 
     assertThat(err.toString())
         .isEqualToIgnoringNewLines(
-            "millrace: REQUEST_TIMEOUT: no answer in 30000 ms (outcome unknown)");
+            "millrace: REQUEST_TIMEOUT: no response in 30000 ms (outcome unknown)");
   }
 
   @Test

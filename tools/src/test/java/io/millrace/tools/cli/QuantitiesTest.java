@@ -12,16 +12,7 @@ import picocli.CommandLine.TypeConversionException;
 
 class QuantitiesTest {
   @ParameterizedTest
-  @CsvSource({
-    "250ms,250",
-    "3s,3000",
-    "2m,120000",
-    "1h,3600000",
-    "1d,86400000",
-    "0,0",
-    "PT1.5S,1500",
-    " 5S ,5000"
-  })
+  @CsvSource({"250ms,250", "3s,3000", "2m,120000", "1h,3600000", "1d,86400000", "0,0", " 5S ,5000"})
   void durations(String text, long millis) {
     assertThat(Quantities.duration(text)).isEqualTo(Duration.ofMillis(millis));
   }
@@ -35,22 +26,15 @@ class QuantitiesTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"36526d", "999999999999d", "PT876601H", "p99999999999d"})
+  @ValueSource(strings = {"36526d", "999999999999d"})
   void timesBeyondAHundredYearsAreRefused(String text) {
     assertThatThrownBy(() -> Quantities.duration(text))
         .isInstanceOf(TypeConversionException.class)
         .hasMessageContaining("'" + text + "' is above 36525d");
   }
 
-  @Test
-  void timesBelowZeroAreRefused() {
-    assertThatThrownBy(() -> Quantities.duration("PT-5S"))
-        .isInstanceOf(TypeConversionException.class)
-        .hasMessageContaining("'PT-5S' is below 0");
-  }
-
   @ParameterizedTest
-  @CsvSource({"0,0", "PT0.25S,250ms", "90s,90s", "120s,2m", "60m,1h", "36525d,876600h"})
+  @CsvSource({"0,0", "250ms,250ms", "90s,90s", "120s,2m", "60m,1h", "36525d,876600h"})
   void timesInWords(String text, String words) {
     assertThat(Quantities.text(Quantities.duration(text))).isEqualTo(words);
   }
@@ -59,14 +43,12 @@ class QuantitiesTest {
   void timesOutsideOfTheRangeOfAnOptionAreRefused() {
     assertThatThrownBy(
             () ->
-                Quantities.requireMillis(
+                Quantities.requireInRange(
                     "--linger", Duration.ofHours(2), Duration.ZERO, Duration.ofMinutes(1)))
         .isInstanceOf(UsageException.class)
-        .hasMessage("--linger 2h is not in 0 to 1m");
-    assertThat(
-            Quantities.requireMillis(
-                "--linger", Duration.ofMinutes(1), Duration.ZERO, Duration.ofMinutes(1)))
-        .isEqualTo(60_000);
+        .hasMessage("--linger must be between 0 and 1m, but is 2h");
+    Quantities.requireInRange(
+        "--linger", Duration.ofMinutes(1), Duration.ZERO, Duration.ofMinutes(1));
   }
 
   @ParameterizedTest

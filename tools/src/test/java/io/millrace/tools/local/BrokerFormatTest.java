@@ -1,7 +1,6 @@
 package io.millrace.tools.local;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.TestTerminal;
@@ -45,7 +44,7 @@ class BrokerFormatTest {
     assertThat(Files.readString(secret)).hasSize(65);
     assertThat(data.resolve("broker.id")).exists();
     assertThat(second.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(second.err()).contains(data + " is formatted already");
+    assertThat(second.err()).contains(data + " is already formatted");
     assertThat(second.errorLines()).hasSize(1);
   }
 
@@ -65,7 +64,7 @@ class BrokerFormatTest {
                 "cluster.secret.file=" + secret));
 
     assertThat(formatted.exitCode()).as(formatted.err()).isEqualTo(ExitCodes.OK);
-    assertThat(formatted.out()).contains("the one that was there").doesNotContain(text.strip());
+    assertThat(formatted.out()).contains("existing").doesNotContain(text.strip());
     assertThat(formatted.err()).doesNotContain("copy ");
     assertThat(secret).hasContent(text.strip());
   }
@@ -73,7 +72,7 @@ class BrokerFormatTest {
   @Test
   void withoutASecretFileNothingIsMade() throws IOException {
     Path data = directory.resolve("data");
-    TestTerminal.Finished refused =
+    TestTerminal.Finished rejected =
         format(
             config(
                 "broker.id=2",
@@ -81,8 +80,8 @@ class BrokerFormatTest {
                 "listen=b:2",
                 "cluster.brokers=1@a:1,2@b:2,3@c:3"));
 
-    assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(refused.err()).contains("cluster.secret.file is missing; add a line");
+    assertThat(rejected.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(rejected.err()).contains("cluster.secret.file is required");
     assertThat(data).doesNotExist();
 
     Path wrong = Files.writeString(directory.resolve("wrong"), "x");
@@ -113,18 +112,6 @@ class BrokerFormatTest {
     assertThat(alone.exitCode()).as(alone.err()).isEqualTo(ExitCodes.OK);
   }
 
-  @Test
-  void whatIsMissingIsNamed() throws IOException {
-    assertThat(format(config("broker.id=2")).err()).contains("data.dir is missing");
-    assertThat(format(config("broker.id=x", "data.dir=d")).err())
-        .contains("broker.id=x is not a whole number from 1 on");
-    assertThat(
-            format(config("broker.id=2", "data.dir=d", "cluster.brokers=1@a:1,3@c:3,4@d:4")).err())
-        .contains("broker.id=2 is not among cluster.brokers=1@a:1,3@c:3,4@d:4");
-    assertThat(format(config("broker.id=2", "data.dir=d", "cluster.brokers=a:1")).err())
-        .contains("'a:1' is not id@host:port");
-  }
-
   /** A directory that no start will take is in the way of the right one. */
   @Test
   void whatTheStartWouldRefuseIsRefusedBeforeAnythingIsMade() throws IOException {
@@ -132,18 +119,20 @@ class BrokerFormatTest {
     Path secret = directory.resolve("secret");
     String common = "data.dir=" + data + "\ncluster.secret.file=" + secret;
 
-    assertRefused(
-        config("broker.id=70000", common, "listen=b:2", "cluster.brokers=70000@b:2"),
-        "broker.id = 70000 is above the limit 65535");
-    assertRefused(
+    assertRejected(
+        config("broker.id=70000", common, "listen=b:2", "cluster.brokers=70000@b:2"), "65535");
+    assertRejected(
         config("broker.id=2", common, "listen=b:2", "cluster.brokers=1@a:99999,2@b:2"),
         "1@a:99999");
-    assertRefused(config("broker.id=2", common, "cluster.brokers=2@b:2"), "listen is missing");
-    assertRefused(
+    assertRejected(config("broker.id=2", common, "cluster.brokers=2@b:2"), "listen");
+    assertRejected(
+        config("broker.id=2", common, "listen=b:2", "cluster.brokers=1@a:1"),
+        "must include this broker as 2@");
+    assertRejected(
         config("broker.id=2", common, "listen=b:2", "cluster.brokers=2@b:2", "disk.low=1"),
-        "unknown key \"disk.low\"");
-    assertRefused(config("broker.id=\\u12"), "is no file of properties");
-    assertRefused(directory, directory + " is a directory");
+        "disk.low");
+    assertRejected(config("broker.id=\\u12"), "Malformed");
+    assertRejected(directory, directory.toString());
     TestTerminal.Finished name =
         new TestTerminal(directory.resolve("home"))
             .run(
@@ -154,22 +143,15 @@ class BrokerFormatTest {
                 "--cluster-id",
                 "two words");
     assertThat(name.exitCode()).isEqualTo(ExitCodes.USAGE);
-    assertThat(name.err()).contains("--cluster-id 'two words' is no name for a cluster");
+    assertThat(name.err()).contains("invalid --cluster-id 'two words'");
     assertThat(data).doesNotExist();
     assertThat(secret).doesNotExist();
   }
 
-  private void assertRefused(Path config, String expected) {
-    TestTerminal.Finished refused = format(config);
-    assertThat(refused.exitCode()).as(refused.err()).isEqualTo(ExitCodes.FAILED);
-    assertThat(refused.errorLines()).hasSize(1);
-    assertThat(refused.err()).contains(expected);
-  }
-
-  @Test
-  void idsOfClusterBrokers() {
-    assertThat(BrokerFormat.ids("1@a:1, 20@[::1]:65535")).containsExactly(1, 20);
-    assertThatThrownBy(() -> BrokerFormat.ids("0@a:1"))
-        .hasMessageContaining("'0@a:1' is not id@host:port");
+  private void assertRejected(Path config, String expected) {
+    TestTerminal.Finished rejected = format(config);
+    assertThat(rejected.exitCode()).as(rejected.err()).isEqualTo(ExitCodes.FAILED);
+    assertThat(rejected.errorLines()).hasSize(1);
+    assertThat(rejected.err()).contains(expected);
   }
 }

@@ -4,10 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.local.ProcessIdentity.State;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,29 +25,28 @@ class BrokerProcessTest {
 
   @BeforeEach
   void prepare() {
-    home = new ClusterHome(directory.resolve("a home with blanks"));
-    broker = new BrokerProcess(home, new ClusterFile.Member(2, "127.0.0.1", 19_999, false, false));
+    home = new ClusterHome(directory.resolve("a home with spaces"));
+    broker = new BrokerProcess(home, 2);
   }
 
   @AfterEach
   void end() throws IOException, InterruptedException {
-    broker.killIfPresent();
+    broker.killIfAlive();
   }
 
-  private BrokerProcess.Starting start(String script) throws IOException, InterruptedException {
-    return broker.start(List.of("/bin/sh", "-c", script));
+  private void start(String script) throws IOException, InterruptedException {
+    broker.start(List.of("/bin/sh", "-c", script));
   }
 
   @Test
   void isReadyOnceItSaysSo() throws IOException, InterruptedException {
-    BrokerProcess.Starting starting =
-        start("echo starting; echo READY broker=2 listen=127.0.0.1:19999; sleep 60");
 
-    await().until(() -> broker.isReady(starting));
+    start("echo starting; echo READY broker=2 listen=127.0.0.1:19999; sleep 60");
 
-    assertThat(broker.state()).isEqualTo(State.RUNNING);
-    assertThat(broker.pid()).contains(starting.process().pid());
-    assertThat(broker.uptime()).isPresent();
+    await().until(() -> broker.isReady());
+
+    assertThat(broker.state()).isEqualTo(ProcessState.RUNNING);
+    assertThat(ProcessHandle.of(broker.pid())).isPresent();
     assertThat(home.logFile(2)).content().startsWith("starting\nREADY broker=2");
   }
 
@@ -58,9 +55,9 @@ class BrokerProcessTest {
     Files.createDirectories(home.logFile(2).getParent());
     Files.writeString(home.logFile(2), "READY broker=2 listen=127.0.0.1:19999\n");
 
-    BrokerProcess.Starting starting = start("sleep 60");
+    start("sleep 60");
 
-    assertThat(broker.isReady(starting)).isFalse();
+    assertThat(broker.isReady()).isFalse();
   }
 
   @Test
@@ -68,14 +65,13 @@ class BrokerProcessTest {
     // It can end before the start returns or after it.
     assertThatThrownBy(
             () -> {
-              BrokerProcess.Starting starting =
-                  start("echo log line; echo data.dir x belongs to another cluster >&2; exit 1");
-              await().until(() -> broker.isGone());
-              broker.isReady(starting);
+              start("echo log line; echo data.dir x belongs to another cluster >&2; exit 1");
+              await().until(() -> broker.isDown());
+              broker.isReady();
             })
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("broker 2 (process ")
-        .hasMessageContaining("ended while starting: data.dir x belongs to another cluster")
+        .hasMessageContaining(
+            "broker 2 exited during startup: data.dir x belongs to another cluster")
         .hasMessageContaining(home.logFile(2).toString());
   }
 
@@ -83,12 +79,19 @@ class BrokerProcessTest {
   @Test
   void nothingBeginsBeforeThePidFileIsWritten() throws IOException {
     Path mark = directory.resolve("mark");
-    Files.createDirectories(home.brokerDirectory(2).resolve("pid.new"));
+    Files.createDirectories(home.brokerDirectory(2).resolve("pid"));
 
     assertThatThrownBy(() -> broker.start(List.of("touch", mark.toString())))
         .isInstanceOf(IOException.class);
 
-    await().until(() -> ProcessHandle.current().children().noneMatch(ProcessHandle::isAlive));
+    Files.delete(home.pidFile(2));
+    await()
+        .until(
+            () ->
+                ProcessHandle.current()
+                    .children()
+                    .noneMatch(
+                        child -> child.info().commandLine().orElse("").contains(mark.toString())));
     assertThat(mark).doesNotExist();
   }
 
@@ -97,14 +100,14 @@ class BrokerProcessTest {
     start("sleep 60");
 
     broker.pause();
-    await().until(() -> broker.state() == State.PAUSED);
+    await().until(() -> broker.state() == ProcessState.PAUSED);
     broker.resume();
-    await().until(() -> broker.state() == State.RUNNING);
+    await().until(() -> broker.state() == ProcessState.RUNNING);
     broker.pause();
     broker.kill();
 
-    assertThat(broker.state()).isEqualTo(State.GONE);
-    assertThat(broker.pid()).isEmpty();
+    assertThat(broker.state()).isEqualTo(ProcessState.DOWN);
+
     assertThatThrownBy(broker::kill)
         .isInstanceOf(CommandException.class)
         .hasMessageContaining("broker 2 is not running");
@@ -114,22 +117,23 @@ class BrokerProcessTest {
   void aPausedBrokerCanBeStopped() throws IOException, InterruptedException {
     start("trap 'exit 0' TERM; while :; do sleep 0.1; done");
     broker.pause();
-    await().until(() -> broker.state() == State.PAUSED);
+    await().until(() -> broker.state() == ProcessState.PAUSED);
 
-    broker.terminate();
+    broker.requestStop();
 
-    await().until(broker::isGone);
+    await().until(broker::isDown);
   }
 
   @Test
   void aStrangerWithThePidIsNeverHit() throws IOException, InterruptedException {
     Process stranger = new ProcessBuilder("sleep", "60").start();
     try {
-      new PidFile(home.pidFile(2)).write(new ProcessIdentity(stranger.pid(), "earlier boot:1"));
+      new ProcessIdentity(stranger.pid(), "earlier boot:1").write(home.pidFile(2));
 
-      assertThat(broker.isGone()).isTrue();
+      assertThat(broker.isDown()).isTrue();
       assertThatThrownBy(broker::kill).hasMessageContaining("broker 2 is not running");
-      assertThatThrownBy(broker::terminate).hasMessageContaining("broker 2 is not running");
+      broker.requestStop();
+      broker.killIfAlive();
       assertThat(stranger.isAlive()).isTrue();
     } finally {
       stranger.destroyForcibly();
@@ -138,26 +142,26 @@ class BrokerProcessTest {
 
   @Test
   void doesNotTakeCtrlC() throws IOException, InterruptedException {
-    BrokerProcess.Starting starting = start("echo READY broker=2 x; sleep 60");
-    await().until(() -> broker.isReady(starting));
+    start("echo READY broker=2 x; sleep 60");
+    await().until(() -> broker.isReady());
 
-    new ProcessBuilder("kill", "-INT", Long.toString(starting.process().pid())).start().waitFor();
-    new ProcessBuilder("kill", "-HUP", Long.toString(starting.process().pid())).start().waitFor();
+    new ProcessBuilder("kill", "-INT", Long.toString(broker.pid())).start().waitFor();
+    new ProcessBuilder("kill", "-HUP", Long.toString(broker.pid())).start().waitFor();
 
-    await().during(java.time.Duration.ofMillis(200)).until(() -> broker.state() == State.RUNNING);
+    await()
+        .during(java.time.Duration.ofMillis(200))
+        .until(() -> broker.state() == ProcessState.RUNNING);
   }
 
-  /** It can end between the look at it and the signal; whoever wanted its end has it. */
   @Test
-  void aProcessThatHasEndedIsNotReachedAndNoFault() throws IOException, InterruptedException {
-    Process process = new ProcessBuilder("sleep", "60").start();
-    ProcessIdentity identity = ProcessIdentity.of(process.pid()).orElseThrow();
-    assertThat(BrokerProcess.reaches(Signals.KILL, identity)).isTrue();
-    process.waitFor();
+  void userOptionsOverrideDefaultsAndNewFlagsNeedANewJvm() {
+    Path config = Path.of("broker.properties");
 
-    assertThat(BrokerProcess.reaches(Signals.KILL, identity)).isFalse();
-    assertThat(broker.terminateIfPresent()).isFalse();
-    broker.killIfPresent();
-    assertThatThrownBy(broker::kill).hasMessageContaining("broker 2 is not running");
+    assertThat(BrokerProcess.javaCommand(17, "1g", List.of("-Dx=y"), config))
+        .contains("-Xmx1g")
+        .containsSequence("-Dx=y", "-cp")
+        .noneMatch(option -> option.contains("-access="));
+    assertThat(BrokerProcess.javaCommand(25, "1g", List.of(), config))
+        .contains("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow");
   }
 }

@@ -1,311 +1,268 @@
 package io.millrace.tools.local;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.protocol.message.FlowFaults;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.ReplicaHealth;
+import io.millrace.protocol.message.ReplicaPlace;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.tools.local.ClusterView.BrokerReport;
-import io.millrace.tools.local.ClusterView.Group;
-import java.util.Arrays;
+import io.millrace.tools.cli.Output;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
+/** Each test starts from a healthy cluster of three brokers, in which broker 2 leads everything. */
 class ClusterViewTest {
-  private static final Map<Group, Set<Integer>> ASSIGNED =
-      Map.of(new Group("orders", 0), Set.of(1, 2, 3));
+  private final Map<Integer, BrokerStatusResponse.Builder> statuses = new TreeMap<>();
+  private final MetadataResponse.Builder metadata =
+      MetadataResponse.newBuilder().setMetadataLeader(2);
+  private final PartitionInfo.Builder assignment =
+      metadata.addTopicsBuilder().setName("orders").addPartitionsBuilder();
+  private final Map<Integer, MetadataResponse> staleMetadata = new HashMap<>();
+  private final Map<Integer, String> errors = new HashMap<>();
+  private final List<ClusterView.Broker> brokers = new ArrayList<>();
+  private ClusterView baseline;
 
-  private static ReplicaStatus.Builder replica(ReplicaRole role, long term, long lastIndex) {
-    return ReplicaStatus.newBuilder()
-        .setTopic("orders")
-        .setHealth(ReplicaHealth.HEALTH_OK)
-        .setRole(role)
-        .setTerm(term)
-        .setLeader(2)
-        .setLastIndex(lastIndex)
-        .setLogEnd(lastIndex * 10)
-        .setCommittedEnd(lastIndex * 10 - 5);
-  }
-
-  private static BrokerReport broker(int id, ReplicaStatus.Builder replica) {
-    return new BrokerReport(
-        id,
-        "h:" + id,
-        "running",
-        100L + id,
-        61_000L,
-        BrokerStatusResponse.newBuilder().addReplicas(replica).build(),
-        null);
-  }
-
-  private static BrokerReport silent(int id) {
-    return new BrokerReport(id, "h:" + id, "down", null, null, null, "start it");
-  }
-
-  private static List<Object> only(ClusterView view) {
-    assertThat(view.partitionRows().lines()).hasSize(1);
-    return view.partitionRows().lines().get(0);
-  }
-
-  @Test
-  void faultsAreShownPerDirectionWithTheBrokerThatMakesThem() {
-    FlowFaults slow = FlowFaults.newBuilder().setLatencyMillis(50).setLossPercent(1.5).build();
-    var report =
-        new BrokerReport(
-            2,
-            "h:2",
-            "running",
-            102L,
-            1L,
-            BrokerStatusResponse.newBuilder()
-                .addNetworkFaults(
-                    PeerFaults.newBuilder()
-                        .setBrokerId(1)
-                        .setTo(FlowFaults.newBuilder().setDropped(true))
-                        .setFrom(slow))
-                .addNetworkFaults(
-                    PeerFaults.newBuilder()
-                        .setBrokerId(3)
-                        .setTo(FlowFaults.getDefaultInstance())
-                        .setFrom(slow))
-                .build(),
-            null);
-    var view = new ClusterView(List.of(silent(1), report), Map.of());
-
-    assertThat(view.faultRows().columns())
-        .containsExactly(
-            "broker", "from", "to", "dropped", "latencyMillis", "jitterMillis", "lossPercent");
-    assertThat(view.faultRows().lines())
-        .containsExactly(
-            List.of(2, 2, 1, true, 0, 0, 0.0),
-            List.of(2, 1, 2, false, 50, 0, 1.5),
-            List.of(2, 3, 2, false, 50, 0, 1.5));
-  }
-
-  @Test
-  void aHealthyPartition() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(1, replica(ReplicaRole.ROLE_FOLLOWER, 4, 7)),
-                broker(2, replica(ReplicaRole.ROLE_LEADER, 4, 9)),
-                broker(3, replica(ReplicaRole.ROLE_FOLLOWER, 4, 9))),
-            ASSIGNED);
-
-    assertThat(only(view))
-        .containsExactly(
-            "orders", 0, 2, 4L, List.of(1, 2, 3), 90L, 85L, List.of(20L, 0L, 0L), "ok");
-    assertThat(view.healthy()).isTrue();
-    assertThat(view.brokerRows(true).columns()).contains("uptime");
-    assertThat(view.brokerRows(true).lines().get(1))
-        .containsExactly(2, "running", "h:2", 102L, "1 min 1 s", 1, 1L, null);
-    assertThat(view.brokerRows(false).columns()).contains("uptimeMillis");
-    assertThat(view.brokerRows(false).lines().get(1)).contains(61_000L);
-  }
-
-  @Test
-  void aDeposedLeaderDoesNotCount() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(1, replica(ReplicaRole.ROLE_LEADER, 4, 9).setLeader(1)),
-                broker(2, replica(ReplicaRole.ROLE_LEADER, 5, 8)),
-                broker(3, replica(ReplicaRole.ROLE_FOLLOWER, 5, 8))),
-            ASSIGNED);
-
-    assertThat(only(view).subList(2, 4)).containsExactly(2, 5L);
-    assertThat(view.brokerRows(true).lines())
-        .extracting(line -> line.get(6))
-        .containsExactly(0L, 1L, 0L);
-    // Its tail beyond the new leader's end is no lead.
-    assertThat(only(view).get(7)).isEqualTo(List.of(0L, 0L, 0L));
-    assertThat(only(view).get(8)).isEqualTo("broker 1 does not follow the leader");
-    assertThat(view.healthy()).isFalse();
-  }
-
-  @Test
-  void aFollowerThatHearsNoLeaderOrAnotherOneIsAProblemHoweverLevelItIs() {
-    BrokerReport leader = broker(2, replica(ReplicaRole.ROLE_LEADER, 4, 9));
-    BrokerReport level = broker(3, replica(ReplicaRole.ROLE_FOLLOWER, 4, 9));
-
-    for (ReplicaStatus.Builder astray :
-        List.of(
-            replica(ReplicaRole.ROLE_FOLLOWER, 4, 9).setLeader(0),
-            replica(ReplicaRole.ROLE_FOLLOWER, 4, 9).setLeader(3),
-            replica(ReplicaRole.ROLE_FOLLOWER, 3, 9),
-            replica(ReplicaRole.ROLE_CANDIDATE, 6, 9).setLeader(0))) {
-      var view = new ClusterView(List.of(broker(1, astray), leader, level), ASSIGNED);
-
-      assertThat(only(view).get(8)).isEqualTo("broker 1 does not follow the leader");
-      assertThat(view.healthy()).isFalse();
+  @BeforeEach
+  void createHealthyCluster() {
+    metadata.getContextBuilder().setMetadataIndex(9);
+    for (int id = 1; id <= 3; id++) {
+      brokers.add(new ClusterView.Broker(id, "h:" + id, ProcessState.RUNNING));
+      metadata.addBrokersBuilder().setId(id).setIncarnation("first").setReachable(true);
+      metadata.addMetadataReplicasBuilder().setBroker(id);
+      assignment.addReplicasBuilder().setBroker(id);
+      var replica =
+          ReplicaStatus.newBuilder()
+              .setHealth(ReplicaHealth.HEALTH_OK)
+              .setRole(id == 2 ? ReplicaRole.ROLE_LEADER : ReplicaRole.ROLE_FOLLOWER)
+              .addAllMembers(List.of("b1:0", "b2:0", "b3:0"))
+              .setTerm(4)
+              .setLeader(2)
+              .setLastIndex(9)
+              .setAppliedIndex(9)
+              .setLogEnd(90)
+              .setCommittedEnd(85);
+      statuses.put(
+          id,
+          BrokerStatusResponse.newBuilder()
+              .setIncarnation("first")
+              .setPid(100 + id)
+              .setUptimeMillis(61_000)
+              .addReplicas(replica.clone().setGroup("meta"))
+              .addReplicas(replica.setTopic("orders")));
     }
-    var behind = broker(1, replica(ReplicaRole.ROLE_FOLLOWER, 4, 1));
-    assertThat(new ClusterView(List.of(behind, leader, level), ASSIGNED).healthy()).isTrue();
   }
 
-  @Test
-  void aBrokerWithANoteIsNotHealthy() {
-    BrokerReport sound = broker(1, replica(ReplicaRole.ROLE_FOLLOWER, 4, 9));
-    var noted =
-        new BrokerReport(
-            1,
-            sound.address(),
-            "running",
-            101L,
-            1L,
-            sound.report(),
-            "broker 2 gets no answer from it");
-    var view =
-        new ClusterView(
-            List.of(noted, broker(2, replica(ReplicaRole.ROLE_LEADER, 4, 9))),
-            Map.of(new Group("orders", 0), Set.of(1, 2)));
-
-    assertThat(view.brokerRows(true).lines().get(0)).contains("broker 2 gets no answer from it");
-    assertThat(only(view).get(8)).isEqualTo("ok");
-    assertThat(view.healthy()).isFalse();
-    assertThat(view.notInSync()).contains("broker 1: broker 2 gets no answer from it");
+  private ReplicaStatus.Builder replica(int broker) {
+    return statuses.get(broker).getReplicasBuilder(1);
   }
 
-  @Test
-  void aSilentBrokerIsNamedAtItsPartitions() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(1, replica(ReplicaRole.ROLE_FOLLOWER, 4, 5)),
-                broker(2, replica(ReplicaRole.ROLE_LEADER, 4, 9)),
-                silent(3)),
-            ASSIGNED);
-
-    assertThat(only(view).get(8)).isEqualTo("broker 3 does not answer");
-    assertThat(only(view).get(7)).isEqualTo(Arrays.asList(40L, 0L, null));
-    assertThat(view.healthy()).isFalse();
-  }
-
-  @Test
-  void noLeaderAndReasonsAreShown() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(
-                    1,
-                    replica(ReplicaRole.ROLE_NONE, 4, 9)
-                        .setHealth(ReplicaHealth.HEALTH_NO_VOTE)
-                        .setReason("tail cut at 17")),
-                broker(2, replica(ReplicaRole.ROLE_CANDIDATE, 5, 9)),
-                new BrokerReport(
-                    3, "h:3", "running", 1L, 1L, BrokerStatusResponse.getDefaultInstance(), null)),
-            ASSIGNED);
-
-    assertThat(only(view).get(2)).isNull();
-    assertThat(only(view).get(8))
-        .isEqualTo("no leader; broker 1 NO_VOTE (tail cut at 17); broker 3 has not started it");
-    assertThat(view.healthy()).isFalse();
-  }
-
-  @Test
-  void withoutAnyAnswerPartitionsOfTheMetadataStillShow() {
-    var view = new ClusterView(List.of(silent(1), silent(2), silent(3)), ASSIGNED);
-
-    assertThat(only(view).get(8))
-        .isEqualTo(
-            "no leader; broker 1 does not answer; broker 2 does not answer; broker 3 does not answer");
-  }
-
-  @Test
-  void theMetadataGroupHasNoOffsetsAndIsJudgedLikeTheOthers() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(1, replica(ReplicaRole.ROLE_LEADER, 4, 9).setTopic("")),
-                silent(2),
-                broker(3, replica(ReplicaRole.ROLE_FOLLOWER, 4, 7).setTopic("").setLeader(1))),
-            Map.of(new Group("", 0), Set.of(1, 2, 3)));
-
-    assertThat(only(view))
-        .containsExactly(
-            "(metadata)",
-            0,
-            1,
-            4L,
-            List.of(1, 2, 3),
-            null,
-            null,
-            Arrays.asList(0L, null, 2L),
-            "broker 2 does not answer");
-  }
-
-  private static BrokerReport broker(int id, ReplicaStatus.Builder... replicas) {
-    var report = BrokerStatusResponse.newBuilder();
-    for (ReplicaStatus.Builder replica : replicas) {
-      report.addReplicas(replica);
+  private ClusterView view() {
+    var responses = new TreeMap<Integer, BrokerStatusResponse>();
+    var known = new TreeMap<>(staleMetadata);
+    for (int id : statuses.keySet()) {
+      responses.put(id, statuses.get(id).build());
+      known.putIfAbsent(id, metadata.build());
     }
-    return new BrokerReport(id, "h:" + id, "running", 100L + id, 1L, report.build(), null);
+    return new ClusterView(brokers, responses, known, errors, baseline);
+  }
+
+  private List<String> table(boolean all) {
+    var out = new ByteArrayOutputStream();
+    StatusCommand.print(view(), new Output(Output.Format.table, new PrintStream(out)), all);
+    return out.toString(UTF_8).lines().map(line -> line.strip().replaceAll(" +", " ")).toList();
   }
 
   @Test
-  void manyPartitionsAreSummedUpByTopic() {
-    var view =
-        new ClusterView(
-            List.of(
-                broker(
-                    1,
-                    replica(ReplicaRole.ROLE_LEADER, 4, 9),
-                    replica(ReplicaRole.ROLE_FOLLOWER, 4, 7).setPartition(1),
-                    replica(ReplicaRole.ROLE_FOLLOWER, 4, 7).setPartition(2)),
-                broker(
-                    2,
-                    replica(ReplicaRole.ROLE_FOLLOWER, 4, 9).setLeader(1),
-                    replica(ReplicaRole.ROLE_LEADER, 4, 20).setPartition(1),
-                    replica(ReplicaRole.ROLE_CANDIDATE, 4, 7).setPartition(2))),
-            Map.of(new Group("", 0), Set.of(1)));
+  void healthyClusterHasNoProblems() {
+    assertThat(view().problems()).isEmpty();
+    assertThat(view().startupProblems()).isEmpty();
+    assertThat(table(false))
+        .contains(
+            "2 running h:2 102 1 min 1 s 2 2 -",
+            "(metadata) 0 2 4 1,2,3 - - 0,0,0 ok",
+            "orders 0 2 4 1,2,3 90 85 0,0,0 ok");
+  }
 
-    assertThat(view.partitionCount()).isEqualTo(4);
-    assertThat(view.unhealthyCount()).isEqualTo(2);
-    assertThat(view.topicRows().lines())
+  @Test
+  void reportsInitialVoterThatNeverJoined() {
+    brokers.remove(2);
+    statuses.remove(3);
+    statuses.values().forEach(status -> status.removeReplicas(1));
+    metadata.clearTopics().removeBrokers(2);
+    metadata.getMetadataReplicasBuilder(2).setIncarnation(new UUID(0, 0).toString());
+
+    assertThat(view().problems())
+        .containsExactly("(metadata): broker 3 has never joined the cluster");
+  }
+
+  @Test
+  void reportsEveryStageOfReplacingADisk() {
+    statuses.get(3).setIncarnation("second");
+    assertThat(view().problems()).singleElement().asString().contains("3: has not registered");
+
+    metadata.getBrokersBuilder(2).setIncarnation("second");
+    assignment.getReplicasBuilder(2).setIdx(1);
+    assertThat(view().problems()).containsExactly("orders-0: membership change in progress");
+
+    replica(1).setMembers(2, "b3:0:1");
+    replica(2).setMembers(2, "b3:0:1");
+    assertThat(view().problems()).containsExactly("orders-0: broker 3 is catching up");
+
+    replica(3).setMembers(2, "b3:0:1");
+    assignment.addReplicasBuilder().setBroker(3).setPlace(ReplicaPlace.REPLICA_LEAVING);
+    assertThat(view().problems()).containsExactly("orders-0: membership change in progress");
+
+    assignment.removeReplicas(3);
+    replica(2).setChange("uncommitted");
+    assertThat(view().problems())
+        .containsExactly("orders-0: membership change in progress (uncommitted)");
+
+    replica(2).clearChange();
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
+  void learnerIsHealthyOnlyIfAssignedAsLearner() {
+    for (var status : statuses.values()) {
+      status
+          .getReplicasBuilder(0)
+          .clearMembers()
+          .addAllMembers(List.of("b1:0", "b2:0"))
+          .addLearners("b3:0");
+    }
+    assertThat(view().problems()).containsExactly("(metadata): membership change in progress");
+
+    metadata.getMetadataReplicasBuilder(2).setPlace(ReplicaPlace.REPLICA_LEARNER);
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
+  void reportsUnfinishedDecommission() {
+    metadata.getBrokersBuilder(0).setDraining(true).setReplicas(1);
+
+    assertThat(view().problems()).containsExactly("broker 1: decommission in progress");
+  }
+
+  @Test
+  void followerUnderLoadIsInSyncOnceItReachesTheBaseline() {
+    replica(1).setLastIndex(7).setLogEnd(70);
+    assertThat(table(false)).contains("orders 0 2 4 1,2,3 90 85 20,0,0 broker 1 is catching up");
+
+    baseline = view();
+    replica(2).setLastIndex(20).setAppliedIndex(20);
+    replica(1).setLastIndex(8);
+    assertThat(view().problems()).containsExactly("orders-0: broker 1 is catching up");
+
+    replica(1).setLastIndex(9);
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "ROLE_LEADER,3,1",
+    "ROLE_FOLLOWER,4,0",
+    "ROLE_FOLLOWER,4,3",
+    "ROLE_FOLLOWER,3,2",
+    "ROLE_CANDIDATE,6,0"
+  })
+  void reportsReplicaWithAnotherTermOrLeader(ReplicaRole role, long term, int leader) {
+    replica(1).setRole(role).setTerm(term).setLeader(leader).setLogEnd(100);
+
+    assertThat(view().problems()).containsExactly("orders-0: broker 1 does not follow the leader");
+    assertThat(view().groups().get(1).lags()).containsOnly(0L);
+  }
+
+  @Test
+  void reportsMissingLeaderAndUnhealthyReplicas() {
+    replica(1).setHealth(ReplicaHealth.HEALTH_NO_VOTE).setReason("truncated");
+    replica(2).setRole(ReplicaRole.ROLE_ERROR);
+    statuses.get(3).removeReplicas(1);
+
+    assertThat(view().problems())
         .containsExactly(
-            Arrays.asList("(metadata)", 1, 0, List.of(), null, 1),
-            Arrays.asList("orders", 3, 2, List.of("1:1", "2:1"), 130L, 1));
-    assertThat(view.unhealthyRows(40).lines())
-        .extracting(line -> line.get(0) + "-" + line.get(1))
-        .containsExactly("(metadata)-0", "orders-2");
-    assertThat(view.unhealthyRows(1).lines()).hasSize(1);
-    assertThat(view.partitionRows().lines()).hasSize(4);
+            "orders-0: no leader",
+            "orders-0: broker 1 NO_VOTE (truncated)",
+            "orders-0: broker 2 has failed",
+            "orders-0: broker 3 has not started its replica");
   }
 
   @Test
-  void inSyncIsTheSameIndexOfTheSameTermEverywhere() {
-    var assigned = Map.of(new Group("orders", 0), Set.of(1, 2));
-    BrokerReport leader = broker(1, replica(ReplicaRole.ROLE_LEADER, 4, 9));
+  void reportsUnresponsiveBroker() {
+    statuses.remove(3);
+    errors.put(3, "timed out");
 
-    assertThat(
-            new ClusterView(
-                    List.of(
-                        leader, broker(2, replica(ReplicaRole.ROLE_FOLLOWER, 4, 9).setLeader(1))),
-                    assigned)
-                .notInSync())
-        .isEmpty();
-    assertThat(
-            new ClusterView(
-                    List.of(
-                        leader, broker(2, replica(ReplicaRole.ROLE_FOLLOWER, 4, 8).setLeader(1))),
-                    assigned)
-                .notInSync())
-        .contains("orders-0: broker 2 is at index 8 of term 4, its leader 1 at index 9 of term 4");
-    assertThat(
-            new ClusterView(
-                    List.of(
-                        leader, broker(2, replica(ReplicaRole.ROLE_FOLLOWER, 3, 9).setLeader(1))),
-                    assigned)
-                .notInSync())
-        .contains("orders-0: broker 2 does not follow the leader");
-    assertThat(new ClusterView(List.of(leader, silent(2)), assigned).notInSync())
-        .contains("broker 2 does not answer");
-    assertThat(new ClusterView(List.of(leader, broker(2)), assigned).notInSync())
-        .contains("orders-0: broker 2 has not started it");
+    assertThat(table(false))
+        .contains(
+            "3 unreachable h:3 - - - - timed out",
+            "orders 0 2 4 1,2,3 90 85 0,0,- broker 3 does not respond");
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 2, 3})
+  void usesTheNewestMetadata(int staleBroker) {
+    staleMetadata.put(staleBroker, metadata.clone().clearContext().clearTopics().build());
+
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
+  void blamesOnlyTheIsolatedBroker() {
+    statuses.get(1).addUnreachedPeers(3);
+    assertThat(view().problems()).containsExactly("broker 3: unreachable from broker 1");
+
+    statuses.get(3).addUnreachedPeers(1);
+    assertThat(view().problems())
+        .containsExactly(
+            "broker 1: unreachable from broker 3", "broker 3: unreachable from broker 1");
+
+    statuses.get(2).addUnreachedPeers(3);
+    statuses.get(3).addUnreachedPeers(2);
+    assertThat(view().problems()).containsExactly("broker 3: unreachable from brokers 1 and 2");
+
+    statuses.get(1).addUnreachedPeers(2);
+    statuses.get(2).addUnreachedPeers(1);
+    assertThat(view().problems()).hasSize(3);
+  }
+
+  @Test
+  void startupWaitsForSlowLinksButNotForDroppedOnes() {
+    metadata.getBrokersBuilder(0).setReachable(false);
+    PeerFaults.Builder link = statuses.get(2).addNetworkFaultsBuilder().setBrokerId(1);
+    link.getFromBuilder().setLatencyMillis(50).setLossPercent(1.5);
+    assertThat(view().startupProblems()).contains("broker 2 is waiting for broker 1");
+
+    link.getToBuilder().setDropped(true);
+    assertThat(view().startupProblems()).isEmpty();
+    assertThat(table(false)).endsWith("2 2 1 true 0 0 0.00", "2 1 2 false 50 0 1.50");
+  }
+
+  @Test
+  void summarizesManyPartitionsByTopic() {
+    for (int partition = 1; partition < 50; partition++) {
+      metadata.getTopicsBuilder(0).addPartitions(assignment.clone().setPartition(partition));
+    }
+
+    assertThat(table(false))
+        .contains("orders 50 2=1 0 49")
+        .noneMatch(line -> line.endsWith(" ok"))
+        .filteredOn(line -> line.contains("no leader"))
+        .hasSize(40);
+    assertThat(table(true)).filteredOn(line -> line.startsWith("orders")).hasSize(50);
   }
 }

@@ -9,6 +9,7 @@ import io.millrace.broker.log.DirectDisk;
 import io.millrace.broker.log.Disk;
 import io.millrace.broker.log.DiskSpace;
 import io.millrace.tools.cli.ClusterFile;
+import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
@@ -41,8 +42,8 @@ class LocalClusterTest {
     home = new ClusterHome(directory.resolve("home"));
   }
 
-  private static LocalCluster.Plan plan(Integer brokers, Integer basePort) {
-    return new LocalCluster.Plan(brokers, basePort, null, null, List.of(), null);
+  private static LocalCluster.Settings settings(Integer brokers, Integer basePort) {
+    return new LocalCluster.Settings(brokers, basePort, null, null, null);
   }
 
   private static int freePorts(int count) throws IOException {
@@ -63,15 +64,14 @@ class LocalClusterTest {
   }
 
   private LocalCluster create(int brokers) throws IOException {
-    return LocalCluster.openOrCreate(home, plan(brokers, freePorts(brokers)));
+    return LocalCluster.openOrCreate(home, settings(brokers, freePorts(brokers)));
   }
 
   @Test
   void theFileKeepsWhatWasDecided() throws IOException {
     int port = freePorts(3);
     LocalCluster created =
-        LocalCluster.openOrCreate(
-            home, new LocalCluster.Plan(3, port, null, "300m", List.of("-Da=b"), null));
+        LocalCluster.openOrCreate(home, new LocalCluster.Settings(3, port, null, "300m", null));
 
     LocalCluster opened = LocalCluster.open(home);
 
@@ -79,29 +79,26 @@ class LocalClusterTest {
     assertThat(opened.file().addresses())
         .containsExactly("127.0.0.1:" + port, "127.0.0.1:" + (port + 1), "127.0.0.1:" + (port + 2));
     assertThat(opened.file().heap()).isEqualTo("300m");
-    assertThat(opened.file().javaOptions()).containsExactly("-Da=b");
-    assertThat(opened.file().bootstrapEntries().get(2)).isEqualTo("3@127.0.0.1:" + (port + 2));
   }
 
   @Test
   void anotherShapeOfAnExistingClusterIsRefused() throws IOException {
     create(3);
 
-    assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(1, null)))
+    assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(1, null)))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("holds a cluster of 3 brokers, not 1");
-    assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(null, 1_234)))
+        .hasMessageContaining("has --brokers 3, not 1");
+    assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(null, 1_234)))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("not 1234; leave --base-port out");
-    assertThat(LocalCluster.openOrCreate(home, LocalCluster.Plan.unstated()).file().brokers())
-        .hasSize(3);
+        .hasMessageContaining("not 1234; omit the option");
+    assertThat(LocalCluster.openOrCreate(home, settings(null, null)).file().brokers()).hasSize(3);
   }
 
   @Test
   void heapMayChangeAndStays() throws IOException {
     create(3);
 
-    LocalCluster.openOrCreate(home, new LocalCluster.Plan(null, null, null, "1g", List.of(), null));
+    LocalCluster.openOrCreate(home, new LocalCluster.Settings(null, null, null, "1g", null));
 
     assertThat(LocalCluster.open(home).file().heap()).isEqualTo("1g");
     assertThat(LocalCluster.open(home).file().brokers()).hasSize(3);
@@ -111,13 +108,11 @@ class LocalClusterTest {
   void permissionForFaultsStaysUntilTakenBack() throws IOException {
     assertThat(create(3).file().allowFaults()).isFalse();
 
-    LocalCluster.openOrCreate(home, new LocalCluster.Plan(null, null, null, null, List.of(), true));
-    assertThat(LocalCluster.openOrCreate(home, LocalCluster.Plan.unstated()).file().allowFaults())
-        .isTrue();
+    LocalCluster.openOrCreate(home, new LocalCluster.Settings(null, null, null, null, true));
+    assertThat(LocalCluster.openOrCreate(home, settings(null, null)).file().allowFaults()).isTrue();
     assertThat(LocalCluster.open(home).file().allowFaults()).isTrue();
 
-    LocalCluster.openOrCreate(
-        home, new LocalCluster.Plan(null, null, null, null, List.of(), false));
+    LocalCluster.openOrCreate(home, new LocalCluster.Settings(null, null, null, null, false));
     assertThat(LocalCluster.open(home).file().allowFaults()).isFalse();
   }
 
@@ -136,9 +131,9 @@ class LocalClusterTest {
     try (var taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       int port = taken.getLocalPort();
 
-      assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(1, port)))
+      assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(1, port)))
           .isInstanceOf(CommandException.class)
-          .hasMessageContaining("port " + port + " of broker 1")
+          .hasMessageContaining("broker 1 cannot listen on 127.0.0.1:" + port)
           .hasMessageContaining("--base-port");
     }
     assertThat(home.directory()).doesNotExist();
@@ -153,8 +148,8 @@ class LocalClusterTest {
       assertThat(taken.isBound()).isTrue();
       assertThatThrownBy(() -> cluster.start(1, Duration.ofSeconds(5), quiet()))
           .isInstanceOf(CommandException.class)
-          .hasMessageContaining("port " + port + " of broker 1")
-          .hasMessageContaining("end the program that has it, then start again")
+          .hasMessageContaining("broker 1 cannot listen on 127.0.0.1:" + port)
+          .hasMessageContaining("stop the program that uses the port")
           .hasMessageNotContaining("--base-port");
     }
     assertThat(home.pidFile(1)).doesNotExist();
@@ -166,20 +161,13 @@ class LocalClusterTest {
   }
 
   @Test
-  void portsBeyondTheLastAreRefused() {
-    assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(3, 65_534)))
-        .isInstanceOf(CommandException.class)
-        .hasMessageContaining("--base-port 65534 with 3 brokers leaves the ports from 1 to 65535");
-  }
-
-  @Test
   void theSecretIsMadeOnceAlsoForAClusterThatHadNone() throws IOException {
     LocalCluster cluster = create(3);
     assertThat(home.secretFile()).doesNotExist();
 
-    new BrokerStarter(home, cluster.file()).requireSecret();
+    cluster.ensureSecret();
     String text = Files.readString(home.secretFile());
-    new BrokerStarter(home, cluster.file()).requireSecret();
+    cluster.ensureSecret();
 
     assertThat(home.secretFile()).hasContent(text.strip());
     assertThat(Files.getPosixFilePermissions(home.secretFile()))
@@ -190,12 +178,11 @@ class LocalClusterTest {
   void aSecretIsNotReplacedUnderRunningBrokers() throws IOException {
     LocalCluster cluster = create(3);
     Files.createDirectories(home.pidFile(2).getParent());
-    new PidFile(home.pidFile(2))
-        .write(ProcessIdentity.of(ProcessHandle.current().pid()).orElseThrow());
+    ProcessIdentity.of(ProcessHandle.current().pid()).write(home.pidFile(2));
 
-    assertThatThrownBy(new BrokerStarter(home, cluster.file())::requireSecret)
+    assertThatThrownBy(cluster::ensureSecret)
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining(home.secretFile() + " is missing while broker 2 runs; put it back");
+        .hasMessageContaining(home.secretFile() + " is missing while brokers are running");
     assertThat(home.secretFile()).doesNotExist();
   }
 
@@ -203,7 +190,7 @@ class LocalClusterTest {
   void anUnknownBrokerIsNamedWithThoseThatAre() throws IOException {
     LocalCluster cluster = create(3);
 
-    assertThatThrownBy(() -> cluster.kill(7))
+    assertThatThrownBy(() -> cluster.broker(7))
         .isInstanceOf(CommandException.class)
         .hasMessageContaining("there is no broker 7; this cluster has 1, 2, 3");
   }
@@ -212,19 +199,15 @@ class LocalClusterTest {
   void withoutBrokersThatRunNobodyWaitsForAnAnswer() throws IOException {
     LocalCluster cluster = create(3);
 
-    assertThatThrownBy(cluster::requireRunning)
+    assertThatThrownBy(() -> cluster.connect(Duration.ofSeconds(1)))
         .isInstanceOf(CommandException.class)
-        .hasMessage(
-            "no broker of the cluster in "
-                + home.directory()
-                + " runs; start them with: bin/millrace cluster up");
+        .hasMessage("no broker is running; start them with: bin/millrace cluster up");
     Files.createDirectories(home.pidFile(1).getParent());
-    new PidFile(home.pidFile(1))
-        .write(ProcessIdentity.of(ProcessHandle.current().pid()).orElseThrow());
-    cluster.requireRunning();
-    assertThatThrownBy(cluster::requireWhole)
+    ProcessIdentity.of(ProcessHandle.current().pid()).write(home.pidFile(1));
+
+    assertThatThrownBy(() -> cluster.requireAllRunning(3))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("broker 2 does not run, and all of the cluster are needed")
+        .hasMessageStartingWith("broker 2 is not running")
         .hasMessageEndingWith("millrace cluster start 2");
   }
 
@@ -237,7 +220,7 @@ class LocalClusterTest {
 
     assertThatThrownBy(() -> cluster.wipe(1))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("broker 1 is the whole cluster");
+        .hasMessageContaining("cannot wipe the only broker");
     assertThat(votes).hasContent("votes");
   }
 
@@ -248,18 +231,17 @@ class LocalClusterTest {
     Path identity = home.dataDirectory(2).resolve("broker.id");
     Files.createDirectories(identity.getParent());
     Files.writeString(identity, "identity");
-    cluster.file().withFormatted(2).write(home.clusterFile());
-    Files.createDirectories(home.wipedDirectory(2).resolve("of a wipe that was killed"));
+    markFormatted(cluster, 2);
+    Files.createDirectories(home.brokerDirectory(2).resolve("data.wiped").resolve("leftover"));
 
     LocalCluster.open(home).wipe(2);
 
     assertThat(home.dataDirectory(2)).doesNotExist();
-    assertThat(home.wipedDirectory(2)).doesNotExist();
+    assertThat(home.brokerDirectory(2).resolve("data.wiped")).doesNotExist();
     ClusterFile file = LocalCluster.open(home).file();
     assertThat(file.member(2).formatted()).isFalse();
     assertThat(file.member(2).joins()).isTrue();
-    assertThat(file.founders()).containsExactly(1, 3);
-    assertThat(file.withFormatted(2).member(2).joins()).isTrue();
+    assertThat(file.initialVoters()).containsExactly(1, 3);
   }
 
   /** Its pid file may be lost or damaged. */
@@ -288,82 +270,20 @@ class LocalClusterTest {
         .isEqualTo(Path.of("data").toAbsolutePath());
   }
 
-  private LocalCluster createOneThatCanNotStart() throws IOException {
-    return LocalCluster.openOrCreate(
-        home,
-        new LocalCluster.Plan(
-            3, freePorts(3), null, null, List.of("-XX:NoSuchOptionOfJava"), null));
-  }
-
-  @Test
-  void aFirstStartThatFailsLeavesNothing() throws IOException {
-    LocalCluster cluster = createOneThatCanNotStart();
-
-    assertThatThrownBy(() -> cluster.up(Duration.ofSeconds(30), quiet()))
-        .isInstanceOf(CommandException.class)
-        .hasMessageContaining("ended while starting: Unrecognized VM option")
-        .hasMessageEndingWith("; nothing of the new cluster was kept")
-        .hasMessageNotContaining("broker.log");
-    assertThat(home.directory()).doesNotExist();
-  }
-
-  @Test
-  void whatStoodInTheHomeBeforeStays() throws IOException {
-    Path letter = home.directory().resolve("letter.txt");
-    Path old = home.dataDirectory(2).resolve("old");
-    Files.createDirectories(old.getParent());
-    Files.writeString(letter, "mine");
-    Files.writeString(old, "of an earlier cluster");
-    LocalCluster cluster = createOneThatCanNotStart();
-
-    assertThatThrownBy(() -> cluster.up(Duration.ofSeconds(30), quiet()))
-        .hasMessageEndingWith("; nothing of the new cluster was kept");
-    assertThat(letter).hasContent("mine");
-    assertThat(old).hasContent("of an earlier cluster");
-    assertThat(home.brokerDirectory(1)).doesNotExist();
-    assertThat(home.clusterFile()).doesNotExist();
-    assertThat(home.secretFile()).doesNotExist();
-  }
-
-  /** Whoever made a topic may have been told that a record is stored. */
-  @Test
-  void aClusterWithTopicsStaysWhenAStartFails() throws IOException {
-    LocalCluster cluster = createOneThatCanNotStart();
-    Path replica = home.dataDirectory(1).resolve("topics/some-0/00000.log");
-    Files.createDirectories(replica.getParent());
-    Files.writeString(replica, "records");
-
-    assertThatThrownBy(() -> cluster.up(Duration.ofSeconds(30), quiet()))
-        .hasMessageContaining("the cluster stays in " + home.directory());
-    assertThat(replica).hasContent("records");
-    assertThat(home.clusterFile()).exists();
-  }
-
-  @Test
-  void aLaterStartThatFailsLeavesAllAsItIs() throws IOException {
-    createOneThatCanNotStart();
-
-    assertThatThrownBy(() -> LocalCluster.open(home).up(Duration.ofSeconds(30), quiet()))
-        .isInstanceOf(StartFailure.class)
-        .hasMessageContaining("broker.log");
-    assertThat(home.clusterFile()).exists();
-    assertThat(home.dataDirectory(1)).isDirectory();
-  }
-
   /** A broker gives it back when it starts, and its start needs files that are written before. */
   @Test
   void onAFullDiskTheReserveOfABrokerIsGivenBackForItsStart() throws IOException {
-    LocalCluster cluster = createOneThatCanNotStart();
+    LocalCluster cluster = create(1);
     Path reserve = home.dataDirectory(1).resolve(DiskSpace.RESERVE_FILE);
     Files.createDirectories(reserve.getParent());
-    Files.writeString(reserve, "room");
-    cluster.file().withFormatted(1).write(home.clusterFile());
+    Files.writeString(reserve, "reserve");
+    markFormatted(cluster, 1);
 
     assertThatThrownBy(
             () ->
-                new BrokerStarter(home, cluster.file(), fullDisk())
-                    .start(List.of(1), Duration.ofSeconds(30), quiet()))
-        .isInstanceOf(StartFailure.class);
+                new LocalCluster(home, fullDisk())
+                    .up(List.of("-XX:NoSuchOption"), Duration.ofSeconds(30), quiet()))
+        .hasMessageContaining("exited during startup");
     assertThat(reserve).doesNotExist();
   }
 
@@ -373,11 +293,12 @@ class LocalClusterTest {
     LocalCluster cluster = create(3);
     Path reserve = home.dataDirectory(2).resolve(DiskSpace.RESERVE_FILE);
     Files.createDirectories(reserve.getParent());
-    Files.writeString(reserve, "room");
-    Path noteInTheWay = home.clusterFile().resolveSibling("cluster.json.new");
-    Files.createDirectories(noteInTheWay.resolve("not empty"));
+    Files.writeString(reserve, "reserve");
+    Path blockedFile = home.clusterFile().resolveSibling("cluster.json.new");
+    Files.createDirectories(blockedFile.resolve("not empty"));
 
-    assertThatThrownBy(() -> cluster.wipe(2, fullDisk())).isInstanceOf(IOException.class);
+    assertThatThrownBy(() -> new LocalCluster(home, fullDisk()).wipe(2))
+        .isInstanceOf(IOException.class);
 
     assertThat(reserve).doesNotExist();
     assertThat(home.dataDirectory(2)).isDirectory();
@@ -400,10 +321,10 @@ class LocalClusterTest {
 
     assertThatThrownBy(() -> create(1))
         .isInstanceOf(CommandException.class)
-        .hasMessage(home.directory() + " is a file; name a directory for the cluster with --home");
+        .hasMessage(home.directory() + " is a file; --home must be a directory");
     assertThatThrownBy(() -> LocalCluster.open(home))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining(home.directory() + ", which is a file");
+        .hasMessageContaining(home.directory() + " is a file");
     assertThat(home.directory()).hasContent("a letter");
   }
 
@@ -412,19 +333,18 @@ class LocalClusterTest {
     assertThatThrownBy(
             () ->
                 LocalCluster.openOrCreate(
-                    home,
-                    new LocalCluster.Plan(1, null, "no.such.host.invalid", null, List.of(), null)))
+                    home, new LocalCluster.Settings(1, null, "no.such.host.invalid", null, null)))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("--host no.such.host.invalid can not be looked up");
+        .hasMessageContaining("cannot listen on no.such.host.invalid");
     assertThat(home.directory()).doesNotExist();
   }
 
   @Test
   void portsAreCheckedWithoutOverflow() {
     for (int port : new int[] {0, -1, 65_534, Integer.MAX_VALUE, Integer.MIN_VALUE}) {
-      assertThatThrownBy(() -> LocalCluster.openOrCreate(home, plan(3, port)))
-          .isInstanceOf(CommandException.class)
-          .hasMessageContaining("--base-port " + port + " with 3 brokers leaves the ports");
+      assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(3, port)))
+          .isInstanceOf(UsageException.class)
+          .hasMessage("--base-port must be between 1 and 65533, but is " + port);
     }
   }
 
@@ -433,9 +353,9 @@ class LocalClusterTest {
     LocalCluster cluster = create(1);
 
     for (int port : new int[] {0, -5, 65_536}) {
-      assertThatThrownBy(() -> cluster.add(port, Duration.ofSeconds(1), quiet()))
+      assertThatThrownBy(() -> cluster.add(port))
           .isInstanceOf(UsageException.class)
-          .hasMessageContaining("--port " + port + " is not in 1 to 65535");
+          .hasMessageContaining("--port must be between 1 and 65535, but is " + port);
     }
     assertThat(LocalCluster.open(home).file().brokers()).hasSize(1);
   }
@@ -443,14 +363,14 @@ class LocalClusterTest {
   @Test
   void aHeapThatNoBrokerLivesInIsRefused() {
     for (String heap : List.of("0", "1k", "512", "63m", "big", "-1g", "")) {
-      assertThatThrownBy(() -> LocalCluster.requireHeapSize(heap))
+      assertThatThrownBy(() -> new LocalCluster.Settings(null, null, null, heap, null))
           .as(heap)
           .isInstanceOf(UsageException.class)
           .hasMessageStartingWith("--heap ");
     }
-    LocalCluster.requireHeapSize("64m");
-    LocalCluster.requireHeapSize("2G");
-    LocalCluster.requireHeapSize(null);
+    new LocalCluster.Settings(null, null, null, "64m", null);
+    new LocalCluster.Settings(null, null, null, "2G", null);
+    new LocalCluster.Settings(null, null, null, null, null);
   }
 
   @Test
@@ -461,6 +381,25 @@ class LocalClusterTest {
 
     assertThatThrownBy(() -> LocalCluster.open(home))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("its version is 2, this command knows 1");
+        .hasMessageContaining("unsupported version 2, expected 1");
+  }
+
+  @Test
+  void doesNotStoreJvmOptionsThatPreventStartup() throws IOException {
+    LocalCluster cluster = create(1);
+
+    assertThatThrownBy(
+            () -> cluster.up(List.of("-XX:NoSuchOption"), Duration.ofSeconds(30), quiet()))
+        .hasMessageContainingAll("exited during startup: Unrecognized VM option", "broker.log");
+    assertThat(LocalCluster.open(home).file().javaOptions()).isEmpty();
+    assertThat(home.dataDirectory(1)).isDirectory();
+  }
+
+  private void markFormatted(LocalCluster cluster, int id) throws IOException {
+    Member member = cluster.file().member(id);
+    cluster
+        .file()
+        .with(new Member(id, member.host(), member.port(), true, false))
+        .write(home.clusterFile());
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.tools.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.tools.local.ProcessIdentity.State;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -30,38 +29,38 @@ class ProcessIdentityTest {
 
   @Test
   void isRunningPausedAndGone() throws IOException, InterruptedException {
-    ProcessIdentity identity = ProcessIdentity.of(process.pid()).orElseThrow();
-    assertThat(identity.state()).isEqualTo(State.RUNNING);
+    ProcessIdentity identity = ProcessIdentity.of(process.pid());
+    assertThat(identity.state()).isEqualTo(ProcessState.RUNNING);
 
-    Signals.STOP.send(process.pid());
-    await().until(() -> identity.state() == State.PAUSED);
+    identity.signal("STOP");
+    await().until(() -> identity.state() == ProcessState.PAUSED);
 
-    Signals.CONT.send(process.pid());
-    await().until(() -> identity.state() == State.RUNNING);
+    identity.signal("CONT");
+    await().until(() -> identity.state() == ProcessState.RUNNING);
 
-    Signals.KILL.send(process.pid());
+    identity.signal("KILL");
     process.waitFor();
-    await().until(() -> identity.state() == State.GONE);
-    assertThat(ProcessIdentity.of(process.pid())).isEmpty();
+    await().until(() -> identity.state() == ProcessState.DOWN);
+    identity.signal("KILL"); // Signalling an exited process is not an error.
   }
 
   @Test
   void anotherProcessWithThePidIsAStranger() throws IOException {
     var before = new ProcessIdentity(process.pid(), "an earlier boot:12345");
 
-    assertThat(before.state()).isEqualTo(State.GONE);
+    assertThat(before.state()).isEqualTo(ProcessState.DOWN);
   }
 
   @Test
   void survivesTheFile() throws IOException {
-    ProcessIdentity identity = ProcessIdentity.of(process.pid()).orElseThrow();
-    var file = new PidFile(directory.resolve("broker-1/pid"));
-    assertThat(file.read()).isEmpty();
+    ProcessIdentity identity = ProcessIdentity.of(process.pid());
+    var file = directory.resolve("broker-1/pid");
+    assertThat(ProcessIdentity.read(file)).isEmpty();
 
-    file.write(identity);
+    identity.write(file);
 
-    assertThat(file.read()).contains(identity);
-    assertThat(file.read().orElseThrow().state()).isEqualTo(State.RUNNING);
+    assertThat(ProcessIdentity.read(file)).contains(identity);
+    assertThat(ProcessIdentity.read(file).orElseThrow().state()).isEqualTo(ProcessState.RUNNING);
   }
 
   @Test
@@ -70,7 +69,7 @@ class ProcessIdentityTest {
     for (String text : new String[] {"", "12", "x\ny\n", "-1\nstart\n"}) {
       Files.writeString(path, text);
 
-      assertThat(new PidFile(path).read()).as(text).isEmpty();
+      assertThat(ProcessIdentity.read(path)).as(text).isEmpty();
     }
   }
 }

@@ -5,10 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Terminal;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -31,7 +33,7 @@ class WaitOptionsTest {
 
   private static WaitOptions parsed(String... args) {
     var any = new Any();
-    new CommandLine(any).parseArgs(args);
+    new CommandLine(any).registerConverter(Duration.class, Quantities::duration).parseArgs(args);
     return any.wait;
   }
 

@@ -14,7 +14,6 @@ import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.LoadRecords;
 import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.local.LocalCluster;
-import io.millrace.tools.local.ReplicaSync;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
@@ -114,7 +113,7 @@ final class FailoverBench {
    *     again
    */
   Optional<FailoverRun> run(int number) throws IOException, InterruptedException {
-    ReplicaSync.await(cluster, plan.limit());
+    cluster.awaitInSync(plan.limit());
     var verifier = new LoadVerifier(2);
     var records =
         new LoadRecords(UUID.randomUUID().toString().substring(0, 8), topic.name(), VALUE_BYTES);
@@ -158,9 +157,9 @@ final class FailoverBench {
         }
       } finally {
         backNanos = System.nanoTime();
-        cluster.bringBack(victim, START_LIMIT, silent);
+        cluster.ensureRunning(victim, START_LIMIT, silent);
       }
-      ReplicaSync.await(cluster, plan.limit());
+      cluster.awaitInSync(plan.limit());
       long syncNanos = System.nanoTime() - backNanos;
       long read = readBack.judge(start, records, verifier);
       if (stopped) {
@@ -203,9 +202,9 @@ final class FailoverBench {
     }
     long faultNanos = System.nanoTime();
     if (plan.fault() == Fault.kill) {
-      cluster.kill(victim);
+      cluster.broker(victim).kill();
     } else {
-      cluster.stop(victim, STOP_LIMIT);
+      cluster.broker(victim).stop(STOP_LIMIT);
       cluster.start(victim, START_LIMIT, silent);
     }
     return new Hurt(
@@ -222,13 +221,13 @@ final class FailoverBench {
       var probes = new Probes(probe, records, verifier);
       BooleanSupplier newLeaderActs = () -> traffic.acks().newestTerm() > oldTerm;
       long faultNanos = System.nanoTime();
-      cluster.pause(victim);
+      cluster.broker(victim).pause();
       boolean taken = Waits.until(plan.pauseFor(), () -> newLeaderActs.getAsBoolean() || stopped);
       if (taken && !stopped) {
         probes.send(PROBES_WHILE_PAUSED);
         Waits.until(left(faultNanos), () -> stopped);
       }
-      cluster.resume(victim);
+      cluster.broker(victim).resume();
       long resumedNanos = System.nanoTime();
       if (taken) {
         for (int i = 0; i < PROBES_AFTER && !stopped && probe.ended() == null; i++) {

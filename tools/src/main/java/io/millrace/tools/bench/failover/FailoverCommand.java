@@ -4,14 +4,12 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.SignalException;
@@ -47,7 +45,7 @@ public final class FailoverCommand implements Callable<Integer> {
   /** A broker may have to be started before the command ends. */
   private static final long INTERRUPT_GRACE_MILLIS = 60_000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Option(
       names = "--runs",
@@ -85,7 +83,6 @@ public final class FailoverCommand implements Callable<Integer> {
       names = "--steady",
       paramLabel = "TIME",
       defaultValue = "10s",
-      converter = Quantities.DurationConverter.class,
       description = "Unbroken traffic before the fault. Default: ${DEFAULT-VALUE}")
   private Duration steady;
 
@@ -93,7 +90,6 @@ public final class FailoverCommand implements Callable<Integer> {
       names = "--after",
       paramLabel = "TIME",
       defaultValue = "8s",
-      converter = Quantities.DurationConverter.class,
       description = "Unbroken traffic after the fault. Default: ${DEFAULT-VALUE}")
   private Duration after;
 
@@ -101,7 +97,6 @@ public final class FailoverCommand implements Callable<Integer> {
       names = "--pause-for",
       paramLabel = "TIME",
       defaultValue = "10s",
-      converter = Quantities.DurationConverter.class,
       description = "With --fault pause: how long. Default: ${DEFAULT-VALUE}")
   private Duration pauseFor;
 
@@ -109,7 +104,6 @@ public final class FailoverCommand implements Callable<Integer> {
       names = "--limit",
       paramLabel = "TIME",
       defaultValue = "90s",
-      converter = Quantities.DurationConverter.class,
       description =
           "How long acknowledgements may stay away, and replicas out of sync, before the run counts"
               + " as failed. Default: ${DEFAULT-VALUE}")
@@ -118,24 +112,24 @@ public final class FailoverCommand implements Callable<Integer> {
   @Option(names = "--keep", description = "Keep the topic. It is kept when something is wrong")
   private boolean keep;
 
-  FailoverCommand(MillraceCommand root) {
-    this.root = root;
+  FailoverCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     requireSense();
-    LocalCluster cluster = LocalCluster.open(root.home());
+    LocalCluster cluster = LocalCluster.open(context.home());
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
       throw new CommandException(
-          root.home().directory()
+          context.home().directory()
               + " holds a cluster of "
               + Formats.count(brokers, "broker")
               + "; a failover needs "
               + REPLICAS);
     }
-    cluster.requireWhole();
+    cluster.requireAllRunning(REPLICAS);
     try (MillraceClient control =
         ConnectOptions.connect(cluster.file().addresses(), REQUEST_TIMEOUT)) {
       TopicDescription topic =
@@ -152,10 +146,14 @@ public final class FailoverCommand implements Callable<Integer> {
       var plan = new FailoverBench.Plan(fault, rate, steady, after, pauseFor, limit);
       var bench =
           new FailoverBench(
-              cluster, control, topic, plan, root.progress(), new Progress(root.terminal(), true));
-      try (var interrupts = new Interrupts(root, bench::stop, INTERRUPT_GRACE_MILLIS)) {
-        return measure(bench, plan, control, topic);
-      }
+              cluster,
+              control,
+              topic,
+              plan,
+              context.progress(),
+              new Progress(context.terminal(), true));
+      context.onSignal(bench::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+      return measure(bench, plan, control, topic);
     }
   }
 
@@ -181,14 +179,16 @@ public final class FailoverCommand implements Callable<Integer> {
         Optional<FailoverRun> run = bench.run(done.size() + 1);
         if (run.isPresent()) {
           done.add(run.get());
-          root.progress().step(FailoverReport.line(run.get(), runs));
-          run.get().examples().forEach(example -> root.progress().step("  " + example));
+          context.progress().step(FailoverReport.line(run.get(), runs));
+          run.get().examples().forEach(example -> context.progress().step("  " + example));
         }
       }
     } finally {
       // A run that can not be finished does not take the earlier ones with it.
-      boolean forPeople = root.output().format() == Output.Format.table;
-      root.output().fields(FailoverReport.fields(plan, Formats.of(topic.fsync()), done, forPeople));
+      boolean forPeople = context.output().isTable();
+      context
+          .output()
+          .fields(FailoverReport.fields(plan, Formats.of(topic.fsync()), done, forPeople));
     }
     return verdict(done, control, topic);
   }

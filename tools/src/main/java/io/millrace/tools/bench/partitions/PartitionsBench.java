@@ -19,7 +19,6 @@ import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.local.LocalCluster;
-import io.millrace.tools.local.ReplicaSync;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -77,7 +76,7 @@ final class PartitionsBench {
   }
 
   PartitionsResult run() throws IOException, InterruptedException {
-    ReplicaSync.await(cluster, plan.limit());
+    cluster.awaitInSync(plan.limit());
     try (MillraceClient control = connect(cluster.file().addresses(), plan.limit());
         MillraceClient client =
             MillraceClient.connect(new ClientConfig(cluster.file().addresses()))) {
@@ -211,11 +210,7 @@ final class PartitionsBench {
     // The kernel first, all of them: making a status costs time of its own.
     var processes = new TreeMap<Integer, ProcessSample>();
     for (ClusterFile.Member member : cluster.file().brokers()) {
-      long pid =
-          cluster
-              .pid(member.id())
-              .orElseThrow(
-                  () -> new CommandException("broker " + member.id() + " ended while it was idle"));
+      long pid = cluster.broker(member.id()).pid();
       processes.put(member.id(), ProcessSample.take(ProcessSample.PROC, pid));
     }
     var statuses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
@@ -251,7 +246,7 @@ final class PartitionsBench {
     try (MillraceClient survivors = connect(others, POLL_REQUEST_LIMIT)) {
       survivors.awaitConnected(POLL_REQUEST_LIMIT.toMillis());
       long killNanos = System.nanoTime();
-      cluster.kill(victim);
+      cluster.broker(victim).kill();
       watch(survivors.admin(), watch, killNanos);
       progress.step(
           "broker "
@@ -266,9 +261,9 @@ final class PartitionsBench {
       ackedAfter = sendNanos - killNanos + acked.nanos();
     } finally {
       startNanos = System.nanoTime();
-      cluster.bringBack(victim, START_LIMIT, progress);
+      cluster.ensureRunning(victim, START_LIMIT, progress);
     }
-    ReplicaSync.await(cluster, plan.limit());
+    cluster.awaitInSync(plan.limit());
     return new PartitionsResult.Kill(
         victim,
         metadataLeader,

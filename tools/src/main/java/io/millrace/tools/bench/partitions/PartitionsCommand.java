@@ -1,7 +1,6 @@
 package io.millrace.tools.bench.partitions;
 
-import io.millrace.tools.Interrupts;
-import io.millrace.tools.MillraceCommand;
+import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
@@ -31,7 +30,7 @@ public final class PartitionsCommand implements Callable<Integer> {
   /** A broker may have to be started, and topics deleted, before the command ends. */
   private static final long INTERRUPT_GRACE_MILLIS = 120_000;
 
-  private final MillraceCommand root;
+  private final CommandContext context;
 
   @Option(
       names = "--partitions",
@@ -47,7 +46,6 @@ public final class PartitionsCommand implements Callable<Integer> {
       names = "--settle",
       paramLabel = "TIME",
       defaultValue = "20s",
-      converter = Quantities.DurationConverter.class,
       description = "Quiet before the idle window. Default: ${DEFAULT-VALUE}")
   private Duration settle;
 
@@ -55,7 +53,6 @@ public final class PartitionsCommand implements Callable<Integer> {
       names = "--idle",
       paramLabel = "TIME",
       defaultValue = "60s",
-      converter = Quantities.DurationConverter.class,
       description = "Window in which the idle brokers are measured. Default: ${DEFAULT-VALUE}")
   private Duration idle;
 
@@ -69,7 +66,6 @@ public final class PartitionsCommand implements Callable<Integer> {
       names = "--limit",
       paramLabel = "TIME",
       defaultValue = "120s",
-      converter = Quantities.DurationConverter.class,
       description =
           "How long leaders, acknowledgements and replicas in sync are waited for, each. Default:"
               + " ${DEFAULT-VALUE}")
@@ -78,14 +74,14 @@ public final class PartitionsCommand implements Callable<Integer> {
   @Option(names = "--keep", description = "Keep the topics")
   private boolean keep;
 
-  PartitionsCommand(MillraceCommand root) {
-    this.root = root;
+  PartitionsCommand(CommandContext context) {
+    this.context = context;
   }
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     requireSense();
-    LocalCluster cluster = LocalCluster.open(root.home());
+    LocalCluster cluster = LocalCluster.open(context.home());
     if (!ProcessSample.isSupported()) {
       throw new CommandException(
           "bench partitions works on Linux only: what a broker uses is read from "
@@ -97,22 +93,21 @@ public final class PartitionsCommand implements Callable<Integer> {
     int brokers = cluster.file().brokers().size();
     if (brokers < REPLICAS) {
       throw new CommandException(
-          root.home().directory()
+          context.home().directory()
               + " holds a cluster of "
               + Formats.count(brokers, "broker")
               + "; partitions of "
               + REPLICAS
               + " replicas need as many");
     }
-    cluster.requireWhole();
+    cluster.requireAllRunning(REPLICAS);
     var bench =
         new PartitionsBench(
             cluster,
             new PartitionsBench.Plan(partitions, REPLICAS, settle, idle, kill, limit),
-            root.progress());
-    try (var interrupts = new Interrupts(root, bench::stop, INTERRUPT_GRACE_MILLIS)) {
-      return measure(bench);
-    }
+            context.progress());
+    context.onSignal(bench::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
+    return measure(bench);
   }
 
   private void requireSense() {
@@ -131,7 +126,7 @@ public final class PartitionsCommand implements Callable<Integer> {
       cleanUp(bench, e);
       throw e;
     }
-    root.output().fields(PartitionsReport.fields(result));
+    context.output().fields(PartitionsReport.fields(result));
     cleanUp(bench, null);
     if (!result.good()) {
       throw new CommandException(
@@ -147,7 +142,7 @@ public final class PartitionsCommand implements Callable<Integer> {
    */
   private void cleanUp(PartitionsBench bench, Exception failure) throws InterruptedException {
     if (keep) {
-      bench.topics().forEach(topic -> root.progress().step("topic " + topic + " is kept"));
+      bench.topics().forEach(topic -> context.progress().step("topic " + topic + " is kept"));
       return;
     }
     try {

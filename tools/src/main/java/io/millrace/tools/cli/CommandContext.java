@@ -1,0 +1,86 @@
+package io.millrace.tools.cli;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ScopeType;
+
+/** The streams and global options of one command invocation. */
+public final class CommandContext {
+  @Option(
+      names = "--home",
+      paramLabel = "DIR",
+      scope = ScopeType.INHERIT,
+      description = "Directory of the local cluster. Default: $MILLRACE_HOME or ./data")
+  private Path home;
+
+  @Option(
+      names = "--output",
+      paramLabel = "FORMAT",
+      scope = ScopeType.INHERIT,
+      description = "Output format: ${COMPLETION-CANDIDATES}. Default: table")
+  private Output.Format format = Output.Format.table;
+
+  @Option(names = "--quiet", scope = ScopeType.INHERIT, description = "Hide progress messages.")
+  private boolean quiet;
+
+  private final Terminal terminal;
+  private final CompletableFuture<Integer> exitCode = new CompletableFuture<>();
+
+  public CommandContext(Terminal terminal) {
+    this.terminal = terminal;
+  }
+
+  public Terminal terminal() {
+    return terminal;
+  }
+
+  public Output output() {
+    return new Output(format, terminal.out());
+  }
+
+  public Progress progress() {
+    return new Progress(terminal, quiet);
+  }
+
+  public ClusterHome home() {
+    if (home != null && home.toString().isBlank()) {
+      throw new UsageException("--home is empty; specify a directory or omit the option");
+    }
+    return new ClusterHome(ClusterHome.locate(home, terminal.environment()));
+  }
+
+  /** Completes after the command has printed its last line. */
+  public CompletableFuture<Integer> exitCode() {
+    return exitCode;
+  }
+
+  /**
+   * Lets the command finish cleanly on Ctrl-C or SIGTERM. The process then exits with the command's
+   * own exit code.
+   *
+   * @param stop asks the command to stop; runs on a shutdown hook thread and must not block
+   * @param gracePeriod how long the command may take to finish
+   */
+  public void onSignal(Runnable stop, Duration gracePeriod) {
+    var hook = new Thread(() -> stopAndExit(stop, gracePeriod), "millrace-signal");
+    Runtime.getRuntime().addShutdownHook(hook);
+    exitCode.thenRun(() -> removeHook(hook));
+  }
+
+  private void stopAndExit(Runnable stop, Duration gracePeriod) {
+    stop.run();
+    exitCode.completeOnTimeout(ExitCodes.SIGNAL, gracePeriod.toMillis(), TimeUnit.MILLISECONDS);
+    Runtime.getRuntime().halt(exitCode.join());
+  }
+
+  private static void removeHook(Thread hook) {
+    try {
+      Runtime.getRuntime().removeShutdownHook(hook);
+    } catch (IllegalStateException shuttingDown) {
+      // The hook is already running and will end the process.
+    }
+  }
+}

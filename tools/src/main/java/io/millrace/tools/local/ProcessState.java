@@ -1,0 +1,9 @@
+package io.millrace.tools.local;
+
+/** The state of a broker's operating system process. */
+public enum ProcessState {
+  RUNNING,
+  /** Suspended by SIGSTOP. */
+  PAUSED,
+  DOWN
+}

@@ -1,0 +1,192 @@
+package io.millrace.tools.local;
+
+import io.millrace.protocol.message.RefillStatus;
+import io.millrace.protocol.message.ReplicaHealth;
+import io.millrace.protocol.message.ReplicaInfo;
+import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaRole;
+import io.millrace.protocol.message.ReplicaStatus;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.function.ToLongFunction;
+import java.util.stream.Collectors;
+
+/** Compares the replicas of a partition, or of the metadata group, with their assignment. */
+final class RaftGroupView {
+  /** The incarnation that the metadata holds for an initial voter until it registers. */
+  private static final String UNREGISTERED = new UUID(0, 0).toString();
+
+  private final String topic;
+  private final int partition;
+  private final List<ReplicaInfo> assignment = new ArrayList<>();
+  private final Map<Integer, ReplicaStatus> replicas = new TreeMap<>();
+  private Integer leaderId;
+
+  RaftGroupView(String topic, int partition) {
+    this.topic = topic;
+    this.partition = partition;
+  }
+
+  void assign(List<ReplicaInfo> assigned) {
+    assignment.addAll(assigned);
+    // The cluster stops waiting for a missing initial voter once an operator has demoted it.
+    assignment.removeIf(
+        info -> neverJoined(info) && info.getPlace() == ReplicaPlace.REPLICA_LEARNER);
+  }
+
+  void add(int broker, ReplicaStatus replica) {
+    replicas.put(broker, replica);
+    // A deposed leader may not have noticed yet, so the highest term wins.
+    if (replica.getRole() == ReplicaRole.ROLE_LEADER
+        && replica.getTerm() > leader().map(ReplicaStatus::getTerm).orElse(0L)) {
+      leaderId = broker;
+    }
+  }
+
+  String topic() {
+    return topic;
+  }
+
+  int partition() {
+    return partition;
+  }
+
+  boolean isMetadata() {
+    return topic.equals(ClusterView.METADATA);
+  }
+
+  /** Returns the leader's broker ID, or null if there is no leader. */
+  Integer leaderId() {
+    return leaderId;
+  }
+
+  Optional<ReplicaStatus> leader() {
+    return Optional.ofNullable(leaderId).map(replicas::get);
+  }
+
+  long term() {
+    return replicas.values().stream().mapToLong(ReplicaStatus::getTerm).max().orElse(0);
+  }
+
+  /** Returns the brokers that have a replica or should have one, in ascending order. */
+  List<Integer> brokers() {
+    var brokers = new TreeSet<>(replicas.keySet());
+    assignment.forEach(info -> brokers.add(info.getBroker()));
+    return List.copyOf(brokers);
+  }
+
+  /**
+   * Returns the lag of each of {@link #brokers} in records (metadata: entries); null if unknown.
+   */
+  List<Long> lags() {
+    return brokers().stream().map(replicas::get).map(this::lag).toList();
+  }
+
+  private Long lag(ReplicaStatus replica) {
+    if (replica == null || leaderId == null) {
+      return null;
+    }
+    ToLongFunction<ReplicaStatus> end =
+        isMetadata() ? ReplicaStatus::getLastIndex : ReplicaStatus::getLogEnd;
+    // A follower can appear to be ahead, because the brokers respond at different moments.
+    return Math.max(0, end.applyAsLong(replicas.get(leaderId)) - end.applyAsLong(replica));
+  }
+
+  /**
+   * Returns the group's problems.
+   *
+   * @param responding the brokers that reported their status
+   * @param baseline this group at the same or an earlier time. A follower is in sync if it has all
+   *     entries that were committed by then; under load it always trails the leader's current log.
+   */
+  List<String> problems(Set<Integer> responding, RaftGroupView baseline) {
+    var problems = new ArrayList<String>();
+    ReplicaStatus leader = leader().orElse(null);
+    if (leader == null) {
+      problems.add("no leader");
+    } else if (isReconfiguring(leader)) {
+      String step = leader.getChange().isEmpty() ? "" : " (" + leader.getChange() + ")";
+      problems.add("membership change in progress" + step);
+    }
+    long committed =
+        baseline.leader().or(this::leader).map(ReplicaStatus::getAppliedIndex).orElse(0L);
+    for (int broker : brokers()) {
+      String problem =
+          replicas.containsKey(broker)
+              ? replicaProblem(replicas.get(broker), leader, committed)
+              : whyMissing(broker, responding);
+      if (problem != null) {
+        problems.add("broker " + broker + " " + problem);
+      }
+    }
+    return problems;
+  }
+
+  /** Returns whether the leader's Raft configuration differs from the assignment. */
+  private boolean isReconfiguring(ReplicaStatus leader) {
+    return !leader.getChange().isEmpty()
+        || !memberNames(ReplicaPlace.REPLICA_LEAVING).isEmpty()
+        || !memberNames(ReplicaPlace.REPLICA_VOTER).equals(Set.copyOf(leader.getMembersList()))
+        || !memberNames(ReplicaPlace.REPLICA_LEARNER).equals(Set.copyOf(leader.getLearnersList()));
+  }
+
+  private Set<String> memberNames(ReplicaPlace place) {
+    return assignment.stream()
+        .filter(info -> info.getPlace() == place)
+        .map(
+            info -> "b" + info.getBroker() + ":0" + (info.getIdx() == 0 ? "" : ":" + info.getIdx()))
+        .collect(Collectors.toSet());
+  }
+
+  private String whyMissing(int broker, Set<Integer> responding) {
+    if (assignment.stream().anyMatch(info -> info.getBroker() == broker && neverJoined(info))) {
+      return "has never joined the cluster";
+    }
+    return responding.contains(broker) ? "has not started its replica" : "does not respond";
+  }
+
+  private static boolean neverJoined(ReplicaInfo replica) {
+    return replica.getIncarnation().equals(UNREGISTERED);
+  }
+
+  /** Returns null if the replica is healthy. */
+  private String replicaProblem(ReplicaStatus replica, ReplicaStatus leader, long committedIndex) {
+    String reason = replica.getReason().isEmpty() ? "" : " (" + replica.getReason() + ")";
+    if (replica.getHealth() != ReplicaHealth.HEALTH_OK) {
+      String resync = replica.hasRefill() ? ", resync: " + describe(replica.getRefill()) : "";
+      return replica.getHealth().name().replace("HEALTH_", "") + reason + resync;
+    }
+    if (replica.getRole() == ReplicaRole.ROLE_ERROR) {
+      return "has failed" + reason;
+    }
+    if (leader == null || replica.equals(leader)) {
+      return null;
+    }
+    if (replica.getTerm() != leader.getTerm() || replica.getLeader() != leaderId) {
+      return "does not follow the leader";
+    }
+    boolean knowsVoters =
+        Set.copyOf(replica.getMembersList()).equals(Set.copyOf(leader.getMembersList()));
+    return replica.getLastIndex() >= committedIndex && knowsVoters ? null : "is catching up";
+  }
+
+  private static String describe(RefillStatus resync) {
+    if (resync.getFromBroker() == 0 || resync.getTargetIndex() == 0) {
+      return resync.getStep();
+    }
+    return String.format(
+        "%s from broker %d, entry %d of %d",
+        resync.getStep(), resync.getFromBroker(), resync.getNextIndex(), resync.getTargetIndex());
+  }
+
+  @Override
+  public String toString() {
+    return isMetadata() ? topic : topic + "-" + partition;
+  }
+}
