@@ -207,7 +207,7 @@ final class SegmentRewrite {
 
   // ------------------------------------------------------------------------- a file that is gone
 
-  /** As {@link SegmentWriter} does it, up to the size at which it would begin another one. */
+  /** As the writer does it, up to the size at which it would begin another one. */
   private SegmentFoot writeNew(Found found, Missing missing, Path fresh)
       throws IOException, InterruptedException {
     SegmentName name = found.report().name();

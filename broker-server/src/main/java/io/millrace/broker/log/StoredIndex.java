@@ -101,7 +101,7 @@ final class StoredIndex implements Closeable {
   }
 
   /** What the entries ascend by. */
-  interface Key {
+  public interface Key {
     long of(IndexEntry entry);
   }
 
