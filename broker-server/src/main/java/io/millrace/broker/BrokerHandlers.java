@@ -49,7 +49,7 @@ import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.group.GroupRuntime;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.KnownPeers;

@@ -2,8 +2,9 @@ package io.millrace.broker;
 
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -37,7 +38,7 @@ public final class BrokerMain {
   }
 
   private static void run(Path configFile) throws IOException {
-    Disk disk = new DirectDisk();
+    Disk disk = new LocalDisk();
     BrokerConfig config = BrokerConfig.load(configFile);
     if (disk.exists(config.dataDir())) { // Otherwise the start says that it is missing.
       config = config.onDiskOf(disk.totalBytes(config.dataDir()));

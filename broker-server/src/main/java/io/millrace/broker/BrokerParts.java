@@ -20,11 +20,12 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.group.GroupRuntime;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkCounters;
 import io.millrace.broker.partition.AppendBudget;
@@ -47,6 +48,7 @@ import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.LocalRaftGroups;
 import io.millrace.broker.replica.MetadataMembership;
+import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -380,7 +382,7 @@ final class BrokerParts {
     try {
       return HardStateStore.open(disk, directory.raft(), directory.identity().id());
     } catch (HardStateLostException lost) {
-      throw directory.mustBeginAnew(lost.getMessage());
+      throw directory.reformatRequired(lost.getMessage());
     }
   }
 

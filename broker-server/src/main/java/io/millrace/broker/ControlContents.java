@@ -40,7 +40,7 @@ public final class ControlContents {
       case PRODUCER_EXPIRE -> ProducerExpireEntry.parser();
       case METADATA -> MetadataCommand.parser();
       case CLAIM, COMMIT, GROUP_DELETE -> GroupCommandsEntry.parser();
-      case SEGMENT_HEAD, SEGMENT_FOOT, CLEAN_POINT, NO_OP -> null;
+      case SEGMENT_HEADER, SEGMENT_FOOTER, CLEAN_POINT, NO_OP -> null;
     };
   }
 

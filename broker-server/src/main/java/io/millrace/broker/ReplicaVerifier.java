@@ -1,17 +1,22 @@
 package io.millrace.broker;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.LogProblem;
-import io.millrace.broker.log.LogProblem.Severity;
-import io.millrace.broker.log.LogReport;
-import io.millrace.broker.log.LogVerifier;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.SegmentVerifier;
-import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.datadir.ChecksummedProperties;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.inspect.LogProblem;
+import io.millrace.broker.log.inspect.LogProblem.Severity;
+import io.millrace.broker.log.inspect.LogReport;
+import io.millrace.broker.log.inspect.LogVerifier;
+import io.millrace.broker.log.inspect.SegmentVerifier;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateInspector;
+import io.millrace.broker.replica.ReplicaDirectories;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -40,15 +45,15 @@ public final class ReplicaVerifier {
     }
 
     public boolean isDamaged() {
-      return problems.stream().anyMatch(LogProblem::isDamage);
+      return problems.stream().anyMatch(LogProblem::isError);
     }
   }
 
   private final Disk disk;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final Patience patience;
 
-  public ReplicaVerifier(Disk disk, Pacer pacer, Patience patience) {
+  public ReplicaVerifier(Disk disk, Throttler pacer, Patience patience) {
     this.disk = disk;
     this.pacer = pacer;
     this.patience = patience;
@@ -82,7 +87,7 @@ public final class ReplicaVerifier {
     if (checkpoints.isEmpty() && !newer && !checkpointsUnread && log.firstIndex() > 1) {
       problems.add(
           new LogProblem(
-              Severity.DAMAGE,
+              Severity.CORRUPTION,
               directory,
               "the log begins with entry "
                   + log.firstIndex()
@@ -99,7 +104,9 @@ public final class ReplicaVerifier {
       if (format != CheckpointStore.NO_FORMAT && format != CheckpointStore.FORMAT_VERSION) {
         problems.add(
             new LogProblem(
-                format > CheckpointStore.FORMAT_VERSION ? Severity.NEWER_FORMAT : Severity.DAMAGE,
+                format > CheckpointStore.FORMAT_VERSION
+                    ? Severity.NEWER_FORMAT
+                    : Severity.CORRUPTION,
                 file,
                 "format version "
                     + format
@@ -110,7 +117,7 @@ public final class ReplicaVerifier {
     }
     CheckpointStore store = CheckpointStore.open(disk, directory);
     for (CheckpointStore.CorruptFile damaged : store.corruptFiles()) {
-      problems.add(new LogProblem(Severity.DAMAGE, damaged.file(), damaged.reason()));
+      problems.add(new LogProblem(Severity.CORRUPTION, damaged.file(), damaged.reason()));
     }
     return store.checkpoints();
   }
@@ -119,15 +126,15 @@ public final class ReplicaVerifier {
     Path file = directory.resolve(ReplicaDirectories.ID_FILE);
     if (disk.exists(file)) {
       try {
-        new CheckedTextFile(disk, file, ReplicaDirectories.FORMAT).read();
+        new ChecksummedProperties(disk, file, ReplicaDirectories.FORMAT).read();
       } catch (DataDirectoryException e) {
-        problems.add(new LogProblem(Severity.DAMAGE, file, e.getMessage()));
+        problems.add(new LogProblem(Severity.CORRUPTION, file, e.getMessage()));
       }
     }
   }
 
   /** The sync mark in the votes files, null if it cannot be found. */
-  private SyncMark mark(Path directory) throws IOException {
+  private RecoveryPoint mark(Path directory) throws IOException {
     Path data = StoredFiles.dataDirectoryOf(disk, directory);
     if (data == null) {
       return null;
@@ -160,23 +167,25 @@ public final class ReplicaVerifier {
     String what = "the checkpoint at entry " + index + " of term " + checkpoint.getTerm();
     long term = log.termAt(index);
     if (log.segments().isEmpty()) {
-      problems.add(new LogProblem(Severity.DAMAGE, directory, what + " has no log behind it"));
+      problems.add(new LogProblem(Severity.CORRUPTION, directory, what + " has no log behind it"));
     } else if (index >= log.nextIndex()) {
       problems.add(
           new LogProblem(
-              Severity.DAMAGE,
+              Severity.CORRUPTION,
               directory,
               what + " is beyond the log, which ends with " + (log.nextIndex() - 1)));
     } else if (newest && index < log.firstIndex() - 1) {
       problems.add(
           new LogProblem(
-              Severity.DAMAGE,
+              Severity.CORRUPTION,
               directory,
               what + " is followed by nothing: the log begins with " + log.firstIndex()));
     } else if (term != 0 && term != checkpoint.getTerm()) {
       problems.add(
           new LogProblem(
-              Severity.DAMAGE, directory, what + " contradicts the log, which has term " + term));
+              Severity.CORRUPTION,
+              directory,
+              what + " contradicts the log, which has term " + term));
     }
   }
 }

@@ -2,7 +2,8 @@ package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.security.ClusterSecretFile;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -34,7 +35,7 @@ class BrokerMainIT {
   void format() throws IOException {
     data = dir.resolve("data");
     errors = dir.resolve("stderr");
-    DataDirectory.format(new DirectDisk(), data, "shop", 1, List.of(1));
+    DataDirectory.format(new LocalDisk(), data, "shop", 1, List.of(1));
     ClusterSecretFile.createIfMissing(dir.resolve("secret"));
   }
 

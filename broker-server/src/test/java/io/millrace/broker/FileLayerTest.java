@@ -13,7 +13,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /**
- * What the broker stores goes through {@link io.millrace.broker.log.Disk}: only so a test can take
+ * What the broker stores goes through {@link io.millrace.broker.io.Disk}: only so a test can take
  * its place, and every death between two operations is tried.
  */
 class FileLayerTest {
@@ -21,11 +21,11 @@ class FileLayerTest {
   /** The exceptions, each with its reason. */
   private static final Map<String, String> OUTSIDE =
       Map.of(
-          "io.millrace.broker.log.DirectDisk", "the real disk",
-          "io.millrace.broker.log.DirectFile", "a file of the real disk",
-          "io.millrace.broker.log.ReadOnlyDisk", "the real disk for tools that change nothing",
-          "io.millrace.broker.DirectoryLock", "the operating system's lock; holds no data",
-          "io.millrace.broker.DataDirectory", "makes the directory for that lock",
+          "io.millrace.broker.io.LocalDisk", "the real disk",
+          "io.millrace.broker.io.LocalFile", "a file of the real disk",
+          "io.millrace.broker.io.ReadOnlyDisk", "the real disk for tools that change nothing",
+          "io.millrace.broker.datadir.DirectoryLock", "the operating system's lock; holds no data",
+          "io.millrace.broker.datadir.DataDirectory", "makes the directory for that lock",
           "io.millrace.broker.security.ClusterSecretFile",
               "configuration, made before a broker exists",
           "io.millrace.broker.config.BrokerConfig", "reads the configuration",

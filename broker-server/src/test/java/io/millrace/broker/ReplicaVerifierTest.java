@@ -3,22 +3,23 @@ package io.millrace.broker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.ReadOnlyDisk;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.LogProblem;
-import io.millrace.broker.log.LogProblem.Severity;
-import io.millrace.broker.log.Pacer;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.ReadOnlyDisk;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.inspect.LogProblem;
+import io.millrace.broker.log.inspect.LogProblem.Severity;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateInspector;
@@ -43,7 +44,7 @@ class ReplicaVerifierTest {
   private static final UUID TOPIC = new UUID(5, 6);
 
   @TempDir Path parent;
-  private final Disk disk = new DirectDisk();
+  private final Disk disk = new LocalDisk();
   private Path data;
   private Path directory;
 
@@ -54,7 +55,7 @@ class ReplicaVerifierTest {
     directory = data.resolve("topics").resolve(TOPIC + "-0");
     try (PartitionLog log = open()) {
       for (int i = 1; i <= 10; i++) {
-        log.append(List.of(new LogEntry(i, i < 6 ? 1 : 4, TestBatches.records(1, 100, i, i))));
+        log.append(List.of(new BatchEntry(i, i < 6 ? 1 : 4, TestBatches.records(1, 100, i, i))));
       }
     }
   }
@@ -75,7 +76,7 @@ class ReplicaVerifierTest {
   }
 
   private ReplicaVerifier.Report verify() throws IOException {
-    return new ReplicaVerifier(new ReadOnlyDisk(), Pacer.NONE, Patience.NONE).verify(directory);
+    return new ReplicaVerifier(new ReadOnlyDisk(), Throttler.NONE, Patience.NONE).verify(directory);
   }
 
   private void finds(Severity severity, String text) throws IOException {
@@ -101,7 +102,7 @@ class ReplicaVerifierTest {
   void aCheckpointBeyondTheLogIsDamage() throws IOException {
     checkpoint(11, 4);
     finds(
-        Severity.DAMAGE,
+        Severity.CORRUPTION,
         "the checkpoint at entry 11 of term 4 is beyond the log, which ends with 10");
   }
 
@@ -109,7 +110,7 @@ class ReplicaVerifierTest {
   void aCheckpointOfAnotherTermIsDamage() throws IOException {
     checkpoint(5, 4);
     finds(
-        Severity.DAMAGE,
+        Severity.CORRUPTION,
         "the checkpoint at entry 5 of term 4 contradicts the log, which has term 1");
   }
 
@@ -123,7 +124,7 @@ class ReplicaVerifierTest {
     assertThat(verify().problems())
         .containsExactly(
             new LogProblem(
-                Severity.DAMAGE, directory.resolve("checkpoint.0"), "its CRC does not match"));
+                Severity.CORRUPTION, directory.resolve("checkpoint.0"), "its CRC does not match"));
   }
 
   @Test
@@ -146,11 +147,13 @@ class ReplicaVerifierTest {
   void aLogWithoutItsBeginNeedsACheckpoint() throws IOException {
     try (PartitionLog log = open()) {
       log.reset(20, 12);
-      log.append(List.of(new LogEntry(20, 5, TestBatches.records(1, 100, 1, 1))));
+      log.append(List.of(new BatchEntry(20, 5, TestBatches.records(1, 100, 1, 1))));
     }
-    finds(Severity.DAMAGE, "the log begins with entry 20 and no checkpoint holds what was before");
+    finds(
+        Severity.CORRUPTION,
+        "the log begins with entry 20 and no checkpoint holds what was before");
     checkpoint(10, 4);
-    finds(Severity.DAMAGE, "is followed by nothing: the log begins with 20");
+    finds(Severity.CORRUPTION, "is followed by nothing: the log begins with 20");
     checkpoint(19, 4);
     assertThat(verify().problems()).isEmpty();
   }
@@ -159,14 +162,15 @@ class ReplicaVerifierTest {
   void theVotesKnowWhatWasSynced() throws IOException {
     Path raft = data.resolve("raft");
     try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
-      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(10, 1, 0)));
+      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(10, 1, 0)));
     }
     assertThat(verify().problems()).isEmpty();
     try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
-      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new SyncMark(12, 1, 0)));
+      votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(12, 1, 0)));
     }
     finds(
-        Severity.DAMAGE, "the votes files say that entry 12 was synced, but the log ends with 10");
+        Severity.CORRUPTION,
+        "the votes files say that entry 12 was synced, but the log ends with 10");
   }
 
   @Test

@@ -8,7 +8,7 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.StandardHeaders;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 
 class HeadersTest {
 
-  private static ConsumerRecord<byte[], byte[]> record(List<RecordHeader> headers) {
+  private static ConsumerRecord<byte[], byte[]> record(List<Header> headers) {
     return new ConsumerRecord<>("t", 3, 77, 1_000, null, null, headers);
   }
 
@@ -74,26 +74,24 @@ class HeadersTest {
     StandardHeaders none =
         StandardHeaders.of(
             List.of(
-                new RecordHeader("entity-version", "four".getBytes(UTF_8)),
-                new RecordHeader("type", null)));
+                new Header("entity-version", "four".getBytes(UTF_8)), new Header("type", null)));
     assertThat(none).isEqualTo(new StandardHeaders(null, null, null, null, null, null, null));
   }
 
   @Test
   void failureHeadersTakeTheirOwnPlaceAndLeaveTheOthersAlone() {
-    List<RecordHeader> own =
-        List.of(new RecordHeader("x", "1".getBytes(UTF_8)), new RecordHeader("x", null));
+    List<Header> own = List.of(new Header("x", "1".getBytes(UTF_8)), new Header("x", null));
     FailureHeaders first =
         new FailureHeaders(
             "orders", 3, 77, 1_000, "g", 1, 3, FailureKind.RETRYABLE, "down", "stack", 5, 6, 7);
-    List<RecordHeader> once = first.addTo(own);
+    List<Header> once = first.addTo(own);
     assertThat(FailureHeaders.of(record(once))).isEqualTo(first);
     assertThat(FailureHeaders.without(once)).isEqualTo(own);
 
     FailureHeaders second =
         new FailureHeaders(
             "orders", 3, 77, 1_000, "g", 2, 6, FailureKind.UNKNOWN, "again", null, 5, 60, 0);
-    List<RecordHeader> twice = second.addTo(once);
+    List<Header> twice = second.addTo(once);
     assertThat(FailureHeaders.of(record(twice))).isEqualTo(second);
     assertThat(FailureHeaders.without(twice)).isEqualTo(own);
     assertThat(FailureHeaders.of(record(own))).isNull();

@@ -1,13 +1,13 @@
 package io.millrace.embedded;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.DataDirectory;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.config.RetentionTimes;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
@@ -84,7 +84,7 @@ public final class EmbeddedCluster implements AutoCloseable {
       return new Options(
           brokers,
           null,
-          id -> new DirectDisk(),
+          id -> new LocalDisk(),
           DEFAULT_ELECTION_TIMEOUT_MILLIS,
           id -> null,
           RetentionTimes.DEFAULT,

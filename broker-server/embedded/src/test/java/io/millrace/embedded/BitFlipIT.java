@@ -3,7 +3,7 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.RetentionTimes;
-import io.millrace.broker.log.SegmentName;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.FsyncPolicy;

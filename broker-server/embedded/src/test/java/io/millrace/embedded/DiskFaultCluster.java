@@ -3,13 +3,13 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.RetentionTimes;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;

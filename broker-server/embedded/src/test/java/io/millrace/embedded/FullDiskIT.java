@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.Broker;
 import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.TopicPartition;

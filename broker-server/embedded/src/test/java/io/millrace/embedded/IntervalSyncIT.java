@@ -1,6 +1,6 @@
 package io.millrace.embedded;
 
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;

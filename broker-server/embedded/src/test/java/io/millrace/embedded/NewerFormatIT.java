@@ -3,7 +3,7 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.DataDirectoryException;
+import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -80,7 +80,7 @@ class NewerFormatIT {
       byte[] value =
           ControlBatch.decode(ByteBuffer.wrap(content, 0, bytes).slice()).value().toByteArray();
       value[1] = 2;
-      ByteBuffer head = ControlBatch.encode(ControlType.SEGMENT_HEAD.code(), value);
+      ByteBuffer head = ControlBatch.encode(ControlType.SEGMENT_HEADER.code(), value);
       ByteBuffer.wrap(content).put(0, head, 0, bytes);
       return content;
     } catch (io.millrace.protocol.batch.InvalidBatchException e) {

@@ -2,8 +2,8 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -274,7 +274,7 @@ class ReplicaSafetyIT {
     Path lost = partitionDirectory(broker);
     try (HardStateStore votes =
         HardStateStore.open(
-            new DirectDisk(), cluster.dataDirectory(broker).resolve("raft"), broker)) {
+            new LocalDisk(), cluster.dataDirectory(broker).resolve("raft"), broker)) {
       String group = "t-" + lost.getFileName();
       assertThat(votes.contains(group)).isTrue();
       votes.remove(group);
@@ -299,7 +299,7 @@ class ReplicaSafetyIT {
     cluster.stop(2);
     deleteTree(cluster.dataDirectory(2));
     DataDirectory.format(
-        new DirectDisk(), cluster.dataDirectory(2), cluster.clusterId(), 2, cluster.ids());
+        new LocalDisk(), cluster.dataDirectory(2), cluster.clusterId(), 2, cluster.ids());
     cluster.start(2);
     cluster.stop(1);
 

@@ -2,7 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;

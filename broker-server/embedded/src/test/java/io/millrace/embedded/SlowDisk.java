@@ -1,8 +1,8 @@
 package io.millrace.embedded;
 
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.LocalDisk;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -12,7 +12,7 @@ import java.util.concurrent.locks.LockSupport;
 /** The real disk, whose syncs take as long as a test says. */
 final class SlowDisk {
 
-  private final Disk real = new DirectDisk();
+  private final Disk real = new LocalDisk();
   private volatile long syncMillis;
 
   /** From now on, for each file that is synced. */

@@ -5,11 +5,11 @@ import io.millrace.broker.api.BrokerStatusHandler;
 import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.group.GroupRetention;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchBudget;
 import io.millrace.broker.partition.Partition;
@@ -142,8 +142,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
           .setFirstIndex(log.firstIndex())
           .setLastIndex(log.lastIndex())
           .setAppliedIndex(running.appliedIndex())
-          .setLogStart(log.logStart())
-          .setLogEnd(log.logEnd())
+          .setLogStart(log.logStartOffset())
+          .setLogEnd(log.logEndOffset())
           .setBytes(log.sizeBytes())
           .setSegments(log.segmentCount())
           .addAllMembers(running.members().voterNames())
@@ -171,7 +171,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     List<SegmentSummary> segments;
     try {
       segments = log.segments();
-    } catch (IOException | LogDamagedException e) {
+    } catch (IOException | CorruptLogException e) {
       // The replica's health already reports corruption, so only omit the segment list.
       LOG.warn("Failed to list the segments in {}", log.directory(), e);
       return;
@@ -192,7 +192,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
   }
 
   private static String recovery(PartitionLog log, ReplicaManager.View view) {
-    String report = log.recovery().oneLine();
+    String report = log.recovery().summary();
     return view.refilledBecause().isEmpty()
         ? report
         : report + "; repaired after: " + view.refilledBecause();
@@ -272,7 +272,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     return DiskStatus.newBuilder()
         .setLevel(
             switch (diskSpace.level()) {
-              case ROOMY -> DiskLevel.DISK_ROOMY;
+              case NORMAL -> DiskLevel.DISK_ROOMY;
               case LOW -> DiskLevel.DISK_LOW;
               case CRITICAL -> DiskLevel.DISK_CRITICAL;
             })

@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -28,7 +28,7 @@ public final class CreateTopicHandler implements RequestHandler {
   @Override
   public void handle(RequestContext request, Responder responder) {
     CreateTopicRequest header = request.header(CreateTopicRequest.parser());
-    if (diskSpace.level() != DiskSpace.Level.ROOMY) {
+    if (diskSpace.level() != DiskSpace.Level.NORMAL) {
       responder.fail(
           ErrorCode.DISK_FULL,
           "topic "

@@ -1,12 +1,12 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.DataDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.peer.BrokerAddresses;
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;

@@ -1,6 +1,6 @@
 package io.millrace.broker.config;
 
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.raft.RaftSettings;
 import java.io.BufferedReader;

@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.FileCache;
+import io.millrace.broker.io.FileRange;
 import java.util.List;
 
 /**
@@ -10,8 +12,8 @@ import java.util.List;
  */
 public final class FetchSlice {
 
-  private final List<FileRegion> regions;
-  private final List<FileHandles.Handle> handles;
+  private final List<FileRange> regions;
+  private final List<FileCache.Handle> handles;
   private final int bytes;
   private final long baseOffset;
   private final long nextOffset;
@@ -19,8 +21,8 @@ public final class FetchSlice {
   private boolean released;
 
   FetchSlice(
-      List<FileRegion> regions,
-      List<FileHandles.Handle> handles,
+      List<FileRange> regions,
+      List<FileCache.Handle> handles,
       int bytes,
       long baseOffset,
       long nextOffset,
@@ -37,7 +39,7 @@ public final class FetchSlice {
     return new FetchSlice(List.of(), List.of(), 0, offset, offset, 0);
   }
 
-  public List<FileRegion> regions() {
+  public List<FileRange> regions() {
     return regions;
   }
 
@@ -69,6 +71,6 @@ public final class FetchSlice {
       throw new IllegalStateException("the slice at offset " + baseOffset + " is released twice");
     }
     released = true;
-    handles.forEach(FileHandles.Handle::giveBack);
+    handles.forEach(FileCache.Handle::releaseRetained);
   }
 }

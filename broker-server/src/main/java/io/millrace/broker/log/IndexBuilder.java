@@ -1,5 +1,13 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentCursor;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.log.segment.SegmentIndex;
+import io.millrace.broker.log.segment.SegmentScanner;
 import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -13,48 +21,48 @@ import java.util.List;
  */
 final class IndexBuilder {
 
-  private final LogCore core;
+  private final LogState core;
 
-  IndexBuilder(LogCore core) {
+  IndexBuilder(LogState core) {
     this.core = core;
   }
 
   /** Behind the head of a segment, which is read for it. */
-  Cursor behindHead(LogView view, Segment segment, DiskFile file) throws IOException {
+  SegmentCursor behindHead(LogView view, LogSegment segment, DiskFile file) throws IOException {
     ByteBuffer batch = ByteBuffer.allocate(segment.headBytes(file));
     if (!file.readFully(batch, 0)) {
-      throw damaged(segment, segment.name().firstIndex(), "its head is incomplete");
+      throw corrupt(segment, segment.name().firstIndex(), "its head is incomplete");
     }
     try {
-      SegmentHead head = SegmentHead.decode(batch.flip());
+      SegmentHeader head = SegmentHeader.decode(batch.flip());
       if (head == null) {
-        throw damaged(segment, segment.name().firstIndex(), "it does not begin with a head");
+        throw corrupt(segment, segment.name().firstIndex(), "it does not begin with a head");
       }
-      return Cursor.behindHead(
+      return SegmentCursor.behindHead(
           segment.name(),
           batch.limit(),
           head.logTime(),
           (int) view.epochs().termAt(segment.name().firstIndex() - 1));
     } catch (InvalidBatchException e) {
-      throw damaged(segment, segment.name().firstIndex(), "its head is damaged: " + e.getMessage());
+      throw corrupt(segment, segment.name().firstIndex(), "its head is damaged: " + e.getMessage());
     }
   }
 
-  private static LogDamagedException damaged(Segment segment, long index, String reason) {
-    return new LogDamagedException(segment.log().path(), index, index, false, reason);
+  private static CorruptLogException corrupt(LogSegment segment, long index, String reason) {
+    return new CorruptLogException(segment.log().path(), index, index, false, reason);
   }
 
   /** In front of an entry of the view, or behind its last one. */
-  Cursor cursorAt(LogView view, int ordinal, long index) throws IOException {
-    Segment segment = view.segments()[ordinal];
+  SegmentCursor cursorAt(LogView view, int ordinal, long index) throws IOException {
+    LogSegment segment = view.segments()[ordinal];
     DiskFile file = segment.log().acquire();
     try {
       int at = segment.index().floor(IndexEntry.INDEX_FIELD, index - 1);
-      Cursor cursor =
-          at < 0 ? behindHead(view, segment, file) : Cursor.at(segment.index().entry(at));
+      SegmentCursor cursor =
+          at < 0 ? behindHead(view, segment, file) : SegmentCursor.at(segment.index().entry(at));
       scan(view, ordinal, file, cursor, index, due -> null);
       if (cursor.index != index) {
-        throw damaged(segment, cursor.index, "it ends before entry " + index);
+        throw corrupt(segment, cursor.index, "it ends before entry " + index);
       }
       return cursor;
     } finally {
@@ -66,22 +74,22 @@ final class IndexBuilder {
       LogView view,
       int ordinal,
       DiskFile file,
-      Cursor cursor,
+      SegmentCursor cursor,
       long stopIndex,
       SegmentScanner.Sink sink)
       throws IOException {
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     SegmentScanner scanner =
         new SegmentScanner(
             file, view.endPosition(ordinal), cursor, false, core.listener()::logTimeOf, sink);
     SegmentScanner.Verdict verdict = scanner.scan(stopIndex);
     if (verdict != SegmentScanner.Verdict.STOPPED && verdict != SegmentScanner.Verdict.END) {
-      throw damaged(segment, cursor.index, scanner.reason() + " at position " + cursor.position);
+      throw corrupt(segment, cursor.index, scanner.reason() + " at position " + cursor.position);
     }
   }
 
   /** As {@link #rebuild}, for the writer that does not hold the structure lock. */
-  void rebuildAlone(Segment segment, SyncMark mark) throws IOException {
+  void rebuildAlone(LogSegment segment, RecoveryPoint mark) throws IOException {
     core.structure().writeLock().lock();
     try {
       rebuild(segment, mark);
@@ -94,7 +102,7 @@ final class IndexBuilder {
    * Makes the index of a segment of the current view again. The caller is the writer and holds the
    * structure lock alone.
    */
-  private void rebuild(Segment segment, SyncMark mark) throws IOException {
+  private void rebuild(LogSegment segment, RecoveryPoint mark) throws IOException {
     LogView view = core.view();
     int ordinal = view.segments().length - 1;
     while (ordinal >= 0 && view.segments()[ordinal] != segment) {
@@ -105,7 +113,7 @@ final class IndexBuilder {
     }
     DiskFile file = segment.log().acquire();
     try {
-      Cursor cursor = behindHead(view, segment, file);
+      SegmentCursor cursor = behindHead(view, segment, file);
       List<IndexEntry> entries = new ArrayList<>();
       scan(
           view,
@@ -122,7 +130,7 @@ final class IndexBuilder {
       if (cursor.index != view.endIndex(ordinal)
           || cursor.offset != view.endOffset(ordinal)
           || cursor.position != view.endPosition(ordinal)) {
-        throw damaged(segment, cursor.index, "it ends before entry " + view.endIndex(ordinal));
+        throw corrupt(segment, cursor.index, "it ends before entry " + view.endIndex(ordinal));
       }
       // Not before: with the old index a repair finds what is good behind a damaged place.
       replace(segment, entries, cursor, mark);
@@ -132,7 +140,8 @@ final class IndexBuilder {
   }
 
   private static void replace(
-      Segment segment, List<IndexEntry> entries, Cursor cursor, SyncMark mark) throws IOException {
+      LogSegment segment, List<IndexEntry> entries, SegmentCursor cursor, RecoveryPoint mark)
+      throws IOException {
     SegmentIndex index = SegmentIndex.create(segment, segment.index().handle());
     boolean done = false;
     try {

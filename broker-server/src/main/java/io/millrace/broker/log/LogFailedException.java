@@ -10,13 +10,13 @@ public final class LogFailedException extends IOException {
 
   private static final long serialVersionUID = 1;
 
-  private final transient SyncMark lastSynced;
+  private final transient RecoveryPoint lastSynced;
 
   LogFailedException(String message, Throwable cause) {
     this(message, cause, null);
   }
 
-  LogFailedException(String message, Throwable cause, SyncMark lastSynced) {
+  LogFailedException(String message, Throwable cause, RecoveryPoint lastSynced) {
     super(message, cause);
     this.lastSynced = lastSynced;
   }
@@ -25,7 +25,7 @@ public final class LogFailedException extends IOException {
    * Of a log that could not be opened because the fsync of what was found failed: what is surely on
    * disk; else null.
    */
-  public SyncMark lastSynced() {
+  public RecoveryPoint lastSynced() {
     return lastSynced;
   }
 }

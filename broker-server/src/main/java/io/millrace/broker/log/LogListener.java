@@ -14,7 +14,7 @@ public interface LogListener {
    * found in durable storage after a crash: a later start would take the missing entries for
    * damage. Called on the writer's thread, before anything is changed.
    */
-  void lowerDurableMark(SyncMark mark) throws IOException;
+  void lowerRecoveryPoint(RecoveryPoint mark) throws IOException;
 
   /** A segment was closed; a good moment to store the sync mark. Called on the writer's thread. */
   default void rolled() {}
@@ -31,6 +31,6 @@ public interface LogListener {
         public void failed(String reason, Throwable cause) {}
 
         @Override
-        public void lowerDurableMark(SyncMark mark) {}
+        public void lowerRecoveryPoint(RecoveryPoint mark) {}
       };
 }

@@ -1,5 +1,11 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.FileCache;
+import io.millrace.broker.log.segment.CorruptIndexException;
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentName;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -42,13 +48,13 @@ public final class LogPrefix {
   public record SegmentStats(
       long baseOffset, long endOffset, long bytes, long lastLogTime, boolean active) {}
 
-  private record Dropped(Segment segment, long sinceNanos) {}
+  private record Dropped(LogSegment segment, long sinceNanos) {}
 
   private static final LogView NOTHING = LogView.empty(1, 0);
 
-  private final LogCore core;
+  private final LogState core;
   private final LogSyncer syncer;
-  private final SegmentWriter writer;
+  private final LogAppender writer;
   private final LogReader reader;
   private final ReentrantLock writing;
 
@@ -66,9 +72,9 @@ public final class LogPrefix {
   private volatile long droppedBytes;
 
   LogPrefix(
-      LogCore core,
+      LogState core,
       LogSyncer syncer,
-      SegmentWriter writer,
+      LogAppender writer,
       LogReader reader,
       ReentrantLock writing) {
     this.core = core;
@@ -108,24 +114,24 @@ public final class LogPrefix {
 
   /** As {@link SegmentStats#bytes}. */
   private static long recordBytes(LogView view, int ordinal) {
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     return ordinal == view.segments().length - 1
         ? Math.max(0, view.position() - segment.headBytes())
-        : segment.foot().recordBytes();
+        : segment.footer().recordBytes();
   }
 
   private static List<SegmentStats> statsOf(LogView view) {
     List<SegmentStats> all = new ArrayList<>(view.segments().length);
     for (int i = 0; i < view.segments().length; i++) {
-      Segment segment = view.segments()[i];
+      LogSegment segment = view.segments()[i];
       long base = segment.name().baseOffset();
       if (i == view.segments().length - 1) {
-        all.add(new SegmentStats(base, view.logEnd(), recordBytes(view, i), -1, true));
+        all.add(new SegmentStats(base, view.logEndOffset(), recordBytes(view, i), -1, true));
       } else {
-        SegmentFoot foot = segment.foot();
+        SegmentFooter footer = segment.footer();
         all.add(
             new SegmentStats(
-                base, foot.nextOffset(), recordBytes(view, i), foot.lastLogTime(), false));
+                base, footer.nextOffset(), recordBytes(view, i), footer.lastLogTime(), false));
       }
     }
     return all;
@@ -221,8 +227,8 @@ public final class LogPrefix {
 
   private static boolean isActiveBelow(LogView view, long offset) {
     return view.segments().length > 0
-        && view.logEnd() <= offset
-        && view.active().name().baseOffset() < view.logEnd();
+        && view.logEndOffset() <= offset
+        && view.active().name().baseOffset() < view.logEndOffset();
   }
 
   /**
@@ -257,8 +263,8 @@ public final class LogPrefix {
   }
 
   private void publishFrom(LogView view, int ordinal) {
-    Segment[] all = view.segments();
-    Segment[] kept = Arrays.copyOfRange(all, ordinal, all.length);
+    LogSegment[] all = view.segments();
+    LogSegment[] kept = Arrays.copyOfRange(all, ordinal, all.length);
     SegmentName first = kept[0].name();
     EpochTable epochs =
         first.firstIndex() > view.lastIndex()
@@ -280,7 +286,7 @@ public final class LogPrefix {
       droppedBytes = bytes;
       core.publish(
           new LogView(
-              kept, view.lastIndex(), view.logEnd(), view.position(), view.chain(), epochs));
+              kept, view.lastIndex(), view.logEndOffset(), view.position(), view.chain(), epochs));
     } finally {
       alone.unlock();
     }
@@ -288,14 +294,19 @@ public final class LogPrefix {
 
   /** What was dropped and can be read, and behind it the first segments of the view. */
   private LogView readableWith(LogView view, int ordinal) {
-    Segment[] before = readable.segments();
-    Segment[] segments = Arrays.copyOf(before, before.length + ordinal);
+    LogSegment[] before = readable.segments();
+    LogSegment[] segments = Arrays.copyOf(before, before.length + ordinal);
     System.arraycopy(view.segments(), 0, segments, before.length, ordinal);
-    Segment last = segments[segments.length - 1];
-    SegmentFoot foot = last.foot();
-    EpochTable epochs = readable.epochs().withAll(view.epochs().upTo(foot.lastIndex()));
+    LogSegment last = segments[segments.length - 1];
+    SegmentFooter footer = last.footer();
+    EpochTable epochs = readable.epochs().withAll(view.epochs().upTo(footer.lastIndex()));
     return new LogView(
-        segments, foot.lastIndex(), foot.nextOffset(), last.contentEnd(), foot.chain(), epochs);
+        segments,
+        footer.lastIndex(),
+        footer.nextOffset(),
+        last.contentEnd(),
+        footer.chain(),
+        epochs);
   }
 
   // ------------------------------------------------------------------- reading what was dropped
@@ -318,7 +329,7 @@ public final class LogPrefix {
     try {
       LogView view = readable;
       return core.isClosed() || !view.has(index) ? null : reader.read(view, index);
-    } catch (IndexDamagedException e) {
+    } catch (CorruptIndexException e) {
       // Not worth making again: whoever asks will not find the entry a moment later.
       return null;
     } finally {
@@ -358,19 +369,19 @@ public final class LogPrefix {
     }
   }
 
-  private void hideOldest(Segment oldest) {
+  private void hideOldest(LogSegment oldest) {
     LogView view = readable;
     if (view.segments().length == 0 || view.segments()[0] != oldest) {
       return;
     }
-    Segment[] rest = Arrays.copyOfRange(view.segments(), 1, view.segments().length);
+    LogSegment[] rest = Arrays.copyOfRange(view.segments(), 1, view.segments().length);
     LogView shorter =
         rest.length == 0
             ? NOTHING
             : new LogView(
                 rest,
                 view.lastIndex(),
-                view.logEnd(),
+                view.logEndOffset(),
                 view.position(),
                 view.chain(),
                 view.epochs().from(rest[0].name().firstIndex(), rest[0].name().baseOffset()));
@@ -384,7 +395,7 @@ public final class LogPrefix {
     }
   }
 
-  private void delete(Segment segment) throws IOException {
+  private void delete(LogSegment segment) throws IOException {
     segment.retire();
     // In either order: an index without its segment is deleted at the next start, a segment without
     // its index gets a new one.
@@ -398,7 +409,7 @@ public final class LogPrefix {
     }
   }
 
-  private void deleteIfThere(FileHandles.Handle handle) throws IOException {
+  private void deleteIfThere(FileCache.Handle handle) throws IOException {
     if (core.disk().exists(handle.path())) {
       core.disk().delete(handle.path());
     }
@@ -410,7 +421,7 @@ public final class LogPrefix {
    */
   void deleteAll() throws IOException {
     while (!dropped.isEmpty()) {
-      Segment oldest = dropped.peekFirst().segment;
+      LogSegment oldest = dropped.peekFirst().segment;
       hideOldest(oldest);
       delete(oldest);
       dropped.removeFirst();

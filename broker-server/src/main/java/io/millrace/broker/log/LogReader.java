@@ -1,5 +1,13 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.segment.CorruptIndexException;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.HeaderIterator;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentIndex;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
@@ -23,7 +31,7 @@ final class LogReader {
   private static final int HINTS = 16;
   private static final int ENTRIES_AT_ONCE = 64;
 
-  private record Hint(Segment segment, long index, long offset, int position) {}
+  private record Hint(LogSegment segment, long index, long offset, int position) {}
 
   private final AtomicReferenceArray<Hint> hints = new AtomicReferenceArray<>(HINTS);
 
@@ -34,7 +42,7 @@ final class LogReader {
     }
   }
 
-  private void hint(Segment segment, HeaderWalk walk) {
+  private void hint(LogSegment segment, HeaderIterator walk) {
     long next = walk.index() + 1;
     hints.set(
         (int) (next % HINTS),
@@ -44,12 +52,12 @@ final class LogReader {
   /** The batch of an entry of the view. */
   ByteBuffer read(LogView view, long index) throws IOException {
     int ordinal = view.segmentOfIndex(index);
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     DiskFile file = segment.log().acquire();
     try {
-      HeaderWalk walk = locate(view, ordinal, file, index);
+      HeaderIterator walk = locate(view, ordinal, file, index);
       if (walk.term() != view.epochs().termAt(index)) {
-        throw walk.damaged(
+        throw walk.corrupt(
             "term " + walk.term() + " where term " + view.epochs().termAt(index) + " was written");
       }
       ByteBuffer batch = walk.readBatch();
@@ -63,22 +71,22 @@ final class LogReader {
   /**
    * Reads the batch that holds an offset and verifies its checksum.
    *
-   * @throws LogDamagedException if it does not match
+   * @throws CorruptLogException if it does not match
    */
   void verify(LogView view, long offset) throws IOException {
     int ordinal = view.segmentOfOffset(offset);
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     DiskFile file = segment.log().acquire();
     try {
       IndexEntry entry = floor(segment, IndexEntry.OFFSET_FIELD, offset);
-      HeaderWalk walk = from(segment, file, entry, view.endPosition(ordinal));
+      HeaderIterator walk = from(segment, file, entry, view.endPosition(ordinal));
       while (walk.next()) {
         if (walk.nextOffset() > offset) {
           walk.readBatch();
           return;
         }
       }
-      throw new IndexDamagedException(segment, "offset " + offset + " is not found in " + segment);
+      throw new CorruptIndexException(segment, "offset " + offset + " is not found in " + segment);
     } finally {
       segment.log().release();
     }
@@ -86,7 +94,7 @@ final class LogReader {
 
   long endOffset(LogView view, long index) throws IOException {
     int ordinal = view.segmentOfIndex(index);
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     DiskFile file = segment.log().acquire();
     try {
       return locate(view, ordinal, file, index).nextOffset();
@@ -96,14 +104,14 @@ final class LogReader {
   }
 
   /** A walk that stands at the batch of an entry. */
-  private HeaderWalk locate(LogView view, int ordinal, DiskFile file, long index)
+  private HeaderIterator locate(LogView view, int ordinal, DiskFile file, long index)
       throws IOException {
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     int end = view.endPosition(ordinal);
     Hint hint = hints.get((int) (index % HINTS));
-    HeaderWalk walk;
+    HeaderIterator walk;
     if (hint != null && hint.index == index && hint.segment == segment) {
-      walk = new HeaderWalk(segment, file, hint.position, end, index, hint.offset, true);
+      walk = new HeaderIterator(segment, file, hint.position, end, index, hint.offset, true);
     } else {
       IndexEntry entry = floor(segment, IndexEntry.INDEX_FIELD, index);
       walk = from(segment, file, entry, end);
@@ -113,20 +121,20 @@ final class LogReader {
         return walk;
       }
     }
-    throw new IndexDamagedException(segment, "entry " + index + " is not found in " + segment);
+    throw new CorruptIndexException(segment, "entry " + index + " is not found in " + segment);
   }
 
-  private static HeaderWalk from(Segment segment, DiskFile file, IndexEntry entry, int end) {
-    return new HeaderWalk(
+  private static HeaderIterator from(LogSegment segment, DiskFile file, IndexEntry entry, int end) {
+    return new HeaderIterator(
         segment, file, entry.position(), end, entry.index(), entry.offset(), false);
   }
 
   /** The last entry of an index at or before a key that the segment certainly has. */
-  private static IndexEntry floor(Segment segment, int field, long key) throws IOException {
+  private static IndexEntry floor(LogSegment segment, int field, long key) throws IOException {
     int ordinal = segment.index().floor(field, key);
     IndexEntry entry = ordinal < 0 ? null : segment.index().entry(ordinal);
     if (entry == null || entry.kind() == IndexEntry.END) {
-      throw new IndexDamagedException(
+      throw new CorruptIndexException(
           segment, "the index of " + segment + " does not know what the segment holds");
     }
     return entry;
@@ -139,7 +147,7 @@ final class LogReader {
   Control nextControl(LogView view, long fromIndex) throws IOException {
     long from = fromIndex;
     for (int ordinal = view.segmentOfIndex(from); ordinal < view.segments().length; ordinal++) {
-      Segment segment = view.segments()[ordinal];
+      LogSegment segment = view.segments()[ordinal];
       DiskFile file = segment.log().acquire();
       try {
         Control found =
@@ -157,8 +165,8 @@ final class LogReader {
 
   private Control nextControl(LogView view, int ordinal, DiskFile file, long from)
       throws IOException {
-    Segment segment = view.segments()[ordinal];
-    HeaderWalk walk = locate(view, ordinal, file, from);
+    LogSegment segment = view.segments()[ordinal];
+    HeaderIterator walk = locate(view, ordinal, file, from);
     if (!walk.isControl()) {
       int end = view.endPosition(ordinal);
       IndexEntry run = nextRunOfControl(segment, from, end);
@@ -173,7 +181,7 @@ final class LogReader {
     return new Control(walk.index(), walk.term(), batch);
   }
 
-  private static IndexEntry nextRunOfControl(Segment segment, long from, int end)
+  private static IndexEntry nextRunOfControl(LogSegment segment, long from, int end)
       throws IOException {
     SegmentIndex index = segment.index();
     int at = index.floor(IndexEntry.INDEX_FIELD, from) + 1;
@@ -198,12 +206,13 @@ final class LogReader {
   OffsetAndTimestamp offsetForTimestamp(
       LogView view, long timestamp, long fromOffset, long endOffset) throws IOException {
     for (int ordinal = 0; ordinal < view.segments().length; ordinal++) {
-      Segment segment = view.segments()[ordinal];
+      LogSegment segment = view.segments()[ordinal];
       if (segment.name().baseOffset() >= endOffset) {
         return null;
       }
-      SegmentFoot foot = segment.foot();
-      if (foot != null && (foot.maxTimestamp() < timestamp || foot.nextOffset() <= fromOffset)) {
+      SegmentFooter footer = segment.footer();
+      if (footer != null
+          && (footer.maxTimestamp() < timestamp || footer.nextOffset() <= fromOffset)) {
         continue;
       }
       DiskFile file = segment.log().acquire();
@@ -223,7 +232,7 @@ final class LogReader {
   private static OffsetAndTimestamp findTimestamp(
       LogView view, int ordinal, DiskFile file, long timestamp, long fromOffset, long endOffset)
       throws IOException {
-    Segment segment = view.segments()[ordinal];
+    LogSegment segment = view.segments()[ordinal];
     SegmentIndex index = segment.index();
     int at = Math.max(0, index.floor(IndexEntry.MAX_TIMESTAMP_FIELD, timestamp - 1));
     IndexEntry entry = index.entry(at);
@@ -231,7 +240,7 @@ final class LogReader {
     if (entry == null || entry.kind() == IndexEntry.END || entry.position() >= end) {
       return null;
     }
-    HeaderWalk walk = from(segment, file, entry, end);
+    HeaderIterator walk = from(segment, file, entry, end);
     while (walk.next() && walk.offset() < endOffset) {
       if (!walk.isControl() && walk.nextOffset() > fromOffset && walk.maxTimestamp() >= timestamp) {
         OffsetAndTimestamp found = firstRecord(walk, timestamp, fromOffset, endOffset);
@@ -244,7 +253,7 @@ final class LogReader {
   }
 
   private static OffsetAndTimestamp firstRecord(
-      HeaderWalk walk, long timestamp, long fromOffset, long endOffset) throws IOException {
+      HeaderIterator walk, long timestamp, long fromOffset, long endOffset) throws IOException {
     List<RecordView> records;
     try {
       records = BatchReader.records(walk.readBatch(), MAX_DECOMPRESSED_BYTES);

@@ -1,5 +1,8 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.PendingIo;
+import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
 import java.util.concurrent.locks.ReentrantLock;
 
@@ -14,11 +17,11 @@ import java.util.concurrent.locks.ReentrantLock;
  */
 final class LogSyncer {
 
-  private final LogCore core;
+  private final LogState core;
   private final ReentrantLock lock = new ReentrantLock();
-  private volatile SyncMark mark;
+  private volatile RecoveryPoint mark;
 
-  LogSyncer(LogCore core, SyncMark mark) {
+  LogSyncer(LogState core, RecoveryPoint mark) {
     this.core = core;
     this.mark = mark;
   }
@@ -27,17 +30,17 @@ final class LogSyncer {
     return lock;
   }
 
-  SyncMark mark() {
+  RecoveryPoint mark() {
     return mark;
   }
 
   /** For the holder of the lock, when entries are removed. */
-  void lower(SyncMark lower) {
+  void lower(RecoveryPoint lower) {
     mark = lower;
   }
 
-  static SyncMark endOf(LogView view) {
-    return new SyncMark(view.lastIndex(), view.active().name().firstIndex(), view.position());
+  static RecoveryPoint endOf(LogView view) {
+    return new RecoveryPoint(view.lastIndex(), view.active().name().firstIndex(), view.position());
   }
 
   boolean isDirty() {
@@ -46,7 +49,7 @@ final class LogSyncer {
   }
 
   void sync() throws LogFailedException {
-    DiskWaits.Wait wait = core.waits().begin();
+    PendingIo.Operation wait = core.waits().begin();
     lock.lock();
     try {
       core.checkUsable();
@@ -62,7 +65,7 @@ final class LogSyncer {
 
   private void syncAll() throws LogFailedException {
     LogView view = core.view();
-    Segment[] segments = view.segments();
+    LogSegment[] segments = view.segments();
     int newest = segments.length - 1;
     int first = newest;
     while (first > 0 && !segments[first - 1].isSynced()) {
@@ -87,7 +90,7 @@ final class LogSyncer {
     }
   }
 
-  private static void fsync(Segment segment) throws IOException {
+  private static void fsync(LogSegment segment) throws IOException {
     DiskFile file = segment.log().acquire();
     try {
       file.sync();

@@ -1,31 +1,39 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.LogSegment;
+
 /**
  * What readers see: all of it at one moment. Immutable; the writer publishes a new one.
  *
  * @param segments ascending; the last is the one written to; never changed in place
  * @param lastIndex of the last entry that is completely written
- * @param logEnd offset behind the last record
+ * @param logEndOffset offset behind the last record
  * @param position behind the last entry, in the last segment
  * @param chain CRC chain there
  */
 record LogView(
-    Segment[] segments, long lastIndex, long logEnd, int position, int chain, EpochTable epochs) {
+    LogSegment[] segments,
+    long lastIndex,
+    long logEndOffset,
+    int position,
+    int chain,
+    EpochTable epochs) {
 
   /** While all segments are being set aside: an empty log that goes on somewhere else. */
   static LogView empty(long nextIndex, long nextOffset) {
-    return new LogView(new Segment[0], nextIndex - 1, nextOffset, 0, 0, EpochTable.EMPTY);
+    return new LogView(new LogSegment[0], nextIndex - 1, nextOffset, 0, 0, EpochTable.EMPTY);
   }
 
   long firstIndex() {
     return segments.length == 0 ? lastIndex + 1 : segments[0].name().firstIndex();
   }
 
-  long logStart() {
-    return segments.length == 0 ? logEnd : segments[0].name().baseOffset();
+  long logStartOffset() {
+    return segments.length == 0 ? logEndOffset : segments[0].name().baseOffset();
   }
 
-  Segment active() {
+  LogSegment active() {
     return segments[segments.length - 1];
   }
 
@@ -73,10 +81,10 @@ record LogView(
   }
 
   long endIndex(int segment) {
-    return isLast(segment) ? lastIndex + 1 : segments[segment].foot().lastIndex() + 1;
+    return isLast(segment) ? lastIndex + 1 : segments[segment].footer().lastIndex() + 1;
   }
 
   long endOffset(int segment) {
-    return isLast(segment) ? logEnd : segments[segment].foot().nextOffset();
+    return isLast(segment) ? logEndOffset : segments[segment].footer().nextOffset();
   }
 }

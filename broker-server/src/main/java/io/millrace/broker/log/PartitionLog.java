@@ -1,5 +1,14 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.PendingIo;
+import io.millrace.broker.log.segment.CorruptIndexException;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentName;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
@@ -25,25 +34,25 @@ import java.util.concurrent.locks.ReentrantLock;
  *
  * <p>Errors: a failed write or fsync ends all writing with {@link LogFailedException}; it is never
  * repeated, and the log has to be opened again. Reads go on. Stored bytes that are not what was
- * written are {@link LogDamagedException}.
+ * written are {@link CorruptLogException}.
  */
-public final class PartitionLog implements StoredEntries, AutoCloseable {
+public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   private interface Read<T> {
     T from(LogView view) throws IOException;
   }
 
-  private final LogCore core;
+  private final LogState core;
   private final LogSyncer syncer;
-  private final SegmentWriter writer;
+  private final LogAppender writer;
   private final LogReader reader = new LogReader();
   private final IndexBuilder builder;
-  private final LogCutter cutter;
+  private final LogTruncator cutter;
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
   private final ReentrantLock writing = new ReentrantLock();
 
-  private PartitionLog(LogCore core, Recovery.Result recovered) {
+  private PartitionLog(LogState core, LogRecovery.Result recovered) {
     this.core = core;
     core.publish(recovered.view());
     this.recovery = recovered.report();
@@ -52,9 +61,9 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
       // The process that created the newest file may have died before it synced the name.
       core.directoryChanged();
     }
-    this.writer = new SegmentWriter(core);
+    this.writer = new LogAppender(core);
     this.builder = new IndexBuilder(core);
-    this.cutter = new LogCutter(core, syncer, reader, builder);
+    this.cutter = new LogTruncator(core, syncer, reader, builder);
     this.prefix = new LogPrefix(core, syncer, writer, reader, writing);
     writer.resume(recovered.view().active(), recovered.cursor(), recovered.view().epochs());
   }
@@ -64,7 +73,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
    * only in the page cache is fsynced before it returns, so that a replica can stand by what it
    * finds here; with {@link FsyncPolicy#OS} only after a power cut or a repair.
    *
-   * @throws LogDamagedException entries that were on the device are missing or changed; nothing was
+   * @throws CorruptLogException entries that were on the device are missing or changed; nothing was
    *     modified
    * @throws LogFormatException the files belong to another log or to a newer version; nothing was
    *     modified
@@ -78,10 +87,10 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
       RecoveryHint hint,
       LogListener listener)
       throws IOException {
-    LogCore core = new LogCore(disk, directory, identity, config, listener);
+    LogState core = new LogState(disk, directory, identity, config, listener);
     boolean opened = false;
     try {
-      Recovery.Result recovered = new Recovery(core, hint).run();
+      LogRecovery.Result recovered = new LogRecovery(core, hint).run();
       PartitionLog log = new PartitionLog(core, recovered);
       // Without a position the mark was lowered for a removal that did not come to its end.
       boolean interrupted = recovered.mark().position() == 0;
@@ -102,7 +111,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
   }
 
   private void syncFound() throws LogFailedException {
-    SyncMark found = syncer.mark();
+    RecoveryPoint found = syncer.mark();
     try {
       syncer.sync();
     } catch (LogFailedException e) {
@@ -137,13 +146,13 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
   }
 
   @Override
-  public long logStart() {
-    return core.view().logStart();
+  public long logStartOffset() {
+    return core.view().logStartOffset();
   }
 
   @Override
-  public long logEnd() {
-    return core.view().logEnd();
+  public long logEndOffset() {
+    return core.view().logEndOffset();
   }
 
   /**
@@ -153,9 +162,9 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
    *     nothing was written
    * @throws IllegalArgumentException if an entry is no whole batch; nothing was written
    */
-  public void append(List<LogEntry> entries) throws IOException {
+  public void append(List<BatchEntry> entries) throws IOException {
     writing.lock();
-    DiskWaits.Wait wait = core.waits().begin();
+    PendingIo.Operation wait = core.waits().begin();
     try {
       checkWritable();
       writer.check(entries);
@@ -174,7 +183,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
   }
 
   /** Who waits for the disk: appends, syncs, and what else its replica writes. */
-  public DiskWaits waits() {
+  public PendingIo pendingIo() {
     return core.waits();
   }
 
@@ -204,7 +213,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
 
   /** As {@link #reset(long, long)}, with offsets going on where the log ended. */
   public void reset(long nextIndex) throws IOException {
-    reset(nextIndex, nextIndex == 1 ? 0 : logEnd());
+    reset(nextIndex, nextIndex == 1 ? 0 : logEndOffset());
   }
 
   /**
@@ -279,7 +288,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
   /** First offset that belongs to a later term than the given one; the log end if none does. */
   public long endOffsetOfTerm(long term) {
     LogView view = core.view();
-    return view.epochs().endOffsetOfTerm(term, view.logEnd());
+    return view.epochs().endOffsetOfTerm(term, view.logEndOffset());
   }
 
   /**
@@ -297,10 +306,10 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
         -1L,
         view -> {
           if (index == view.lastIndex()) {
-            return view.logEnd();
+            return view.logEndOffset();
           }
           if (index == view.firstIndex() - 1) {
-            return view.logStart();
+            return view.logStartOffset();
           }
           return view.has(index) ? reader.endOffset(view, index) : -1L;
         });
@@ -334,13 +343,13 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
   /**
    * Reads the batch that holds an offset, for somebody who could not read it.
    *
-   * @throws LogDamagedException if its checksum does not match here either
+   * @throws CorruptLogException if its checksum does not match here either
    */
   public void verifyBatchAt(long offset) throws IOException {
     reading(
         null,
         view -> {
-          if (offset >= view.logStart() && offset < view.logEnd()) {
+          if (offset >= view.logStartOffset() && offset < view.logEndOffset()) {
             reader.verify(view, offset);
           }
           return null;
@@ -359,20 +368,20 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
    * can have damaged the indexes of several segments, so this goes on until each was made once.
    */
   private <T> T reading(T ifClosed, Read<T> read) throws IOException {
-    Set<Segment> rebuilt = null;
+    Set<LogSegment> rebuilt = null;
     while (true) {
       try {
         return attempt(ifClosed, read);
-      } catch (IndexDamagedException damage) {
+      } catch (CorruptIndexException damage) {
         rebuilt = rebuilt == null ? new HashSet<>() : rebuilt;
         if (!rebuilt.add(damage.segment())) {
           LogView view = core.view();
-          throw new LogDamagedException(
+          throw new CorruptLogException(
               directory(), view.firstIndex(), view.lastIndex(), false, damage.getMessage());
         }
         rebuildUnlessClosed(damage);
       } catch (NoSuchFileException e) {
-        LogDamagedException damage = missing(Path.of(e.getFile()));
+        CorruptLogException damage = corruptionIfMissing(Path.of(e.getFile()));
         if (damage != null) {
           throw damage;
         }
@@ -381,7 +390,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
     }
   }
 
-  private void rebuildUnlessClosed(IndexDamagedException damage) throws IOException {
+  private void rebuildUnlessClosed(CorruptIndexException damage) throws IOException {
     writing.lock();
     try {
       if (!core.isClosed()) {
@@ -401,7 +410,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
     }
   }
 
-  public SyncMark syncMark() {
+  public RecoveryPoint recoveryPoint() {
     return syncer.mark();
   }
 
@@ -439,14 +448,14 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
    * What it means that a segment's file was not found: damage, or null if it has left the log. It
    * does so before the file goes.
    */
-  public LogDamagedException missing(Path segmentFile) {
+  public CorruptLogException corruptionIfMissing(Path segmentFile) {
     if (!segmentFiles().contains(segmentFile)
         || core.disk().exists(segmentFile)
         || core.isClosed()) {
       return null;
     }
     long first = SegmentName.parse(segmentFile).firstIndex();
-    return new LogDamagedException(segmentFile, first, first, true, "the file is gone");
+    return new CorruptLogException(segmentFile, first, first, true, "the file is gone");
   }
 
   public int segmentCount() {
@@ -471,7 +480,7 @@ public final class PartitionLog implements StoredEntries, AutoCloseable {
    * Whether what was readable may not reach the device, because an fsync or a removal failed. A
    * failed append alone, as on a full disk, says nothing about what was written before it.
    */
-  public boolean writtenInDoubt() {
+  public boolean durabilityUnknown() {
     return core.isWrittenInDoubt();
   }
 

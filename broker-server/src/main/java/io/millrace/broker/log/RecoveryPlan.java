@@ -1,5 +1,10 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.SegmentCursor;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentMetadata;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -8,13 +13,13 @@ final class RecoveryPlan {
 
   /** A segment that stays, with what was learned about it. */
   static final class Kept {
-    final FoundSegment found;
+    final SegmentMetadata found;
 
     /** Known footer and its place; null if the segment has none. */
-    SegmentFoot.At end;
+    SegmentFooter.At end;
 
     /** Behind the last good batch; null if the segment was trusted without a look. */
-    Cursor cursor;
+    SegmentCursor cursor;
 
     /** Index entries of the file that are right, and those to add behind them. */
     int keptEntries;
@@ -30,7 +35,7 @@ final class RecoveryPlan {
     /** Of a file that got a new footer. */
     long newFileBytes;
 
-    Kept(FoundSegment found) {
+    Kept(SegmentMetadata found) {
       this.found = found;
     }
   }
@@ -38,17 +43,17 @@ final class RecoveryPlan {
   final List<Kept> kept = new ArrayList<>();
 
   /** Ascending; not part of the log. */
-  final List<FoundSegment> dropped = new ArrayList<>();
+  final List<SegmentMetadata> dropped = new ArrayList<>();
 
   final List<String> notes = new ArrayList<>();
   EpochTable epochs = EpochTable.EMPTY;
   long nextIndex;
   long nextOffset;
   long logTime = -1;
-  long bytesCut;
-  long firstIndexCut;
+  long truncatedBytes;
+  long firstTruncatedIndex;
   long batchesChecked;
 
   /** An fsync had failed: everything above the mark was dropped. */
-  boolean cutToMark;
+  boolean truncatedAfterSyncFailure;
 }

@@ -1,6 +1,18 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.log.RecoveryPlan.Kept;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.RecoveryPointSlot;
+import io.millrace.broker.log.segment.SegmentCursor;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentIndex;
+import io.millrace.broker.log.segment.SegmentMetadata;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.segment.SegmentScanner;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -27,7 +39,7 @@ final class RecoveryScan {
   private final Path directory;
   private final LogListener listener;
   private final RecoveryHint hint;
-  private final List<FoundSegment> found;
+  private final List<SegmentMetadata> found;
   private final long protectedIndex;
 
   /** Nothing above this entry is kept, because an fsync failed behind it. */
@@ -40,7 +52,7 @@ final class RecoveryScan {
       Path directory,
       LogListener listener,
       RecoveryHint hint,
-      List<FoundSegment> found,
+      List<SegmentMetadata> found,
       long orphanMark) {
     this.disk = disk;
     this.directory = directory;
@@ -49,13 +61,13 @@ final class RecoveryScan {
     this.found = found;
     long highest = Math.max(orphanMark, hint.protectedIndex());
     boolean failed = false;
-    for (FoundSegment each : found) {
+    for (SegmentMetadata each : found) {
       highest = Math.max(highest, each.mark() == null ? 0 : each.mark().index());
       failed |= each.mark() != null && each.mark().failed();
     }
     this.protectedIndex = highest;
     this.trustedIndex = failed ? highest : Long.MAX_VALUE - 1;
-    plan.cutToMark = failed;
+    plan.truncatedAfterSyncFailure = failed;
   }
 
   long protectedIndex() {
@@ -84,7 +96,7 @@ final class RecoveryScan {
         break;
       }
     }
-    if (plan.cutToMark) {
+    if (plan.truncatedAfterSyncFailure) {
       plan.notes.add("an fsync had failed, so nothing above " + trustedIndex + " was kept");
     }
     if (plan.nextIndex <= protectedIndex) {
@@ -102,14 +114,14 @@ final class RecoveryScan {
     return plan.kept.get(plan.kept.size() - 1);
   }
 
-  private LogDamagedException damage(
+  private CorruptLogException damage(
       Path file, long first, long last, boolean validFollows, String reason) {
-    return new LogDamagedException(file, first, Math.max(first, last), validFollows, reason);
+    return new CorruptLogException(file, first, Math.max(first, last), validFollows, reason);
   }
 
   /** Takes the next segment into the plan; false if it and all behind it are no part of the log. */
   private boolean accept(int i) throws IOException {
-    FoundSegment segment = found.get(i);
+    SegmentMetadata segment = found.get(i);
     boolean newest = i == found.size() - 1;
     if (segment.name().firstIndex() != plan.nextIndex
         || segment.name().baseOffset() != plan.nextOffset) {
@@ -131,34 +143,34 @@ final class RecoveryScan {
         throw damage(segment.log(), plan.nextIndex, protectedIndex, !newest, segment.headProblem());
       }
       plan.notes.add(segment.name() + " held nothing: " + segment.headProblem());
-      plan.bytesCut += segment.size();
-      plan.firstIndexCut = plan.nextIndex;
+      plan.truncatedBytes += segment.size();
+      plan.firstTruncatedIndex = plan.nextIndex;
       return false;
     }
     Kept kept = new Kept(segment);
     plan.kept.add(kept);
-    SegmentFoot.At end = segment.end();
+    SegmentFooter.At end = segment.end();
     if (end != null
-        && end.foot().lastIndex() >= segment.name().firstIndex() - 1
-        && end.foot().lastIndex() <= trustedIndex
-        && (end.foot().lastIndex() <= protectedIndex || !hint.bootChanged())) {
+        && end.footer().lastIndex() >= segment.name().firstIndex() - 1
+        && end.footer().lastIndex() <= trustedIndex
+        && (end.footer().lastIndex() <= protectedIndex || !hint.bootChanged())) {
       closeWith(kept, end);
-      plan.epochs = plan.epochs.withAll(end.foot().epochs());
+      plan.epochs = plan.epochs.withAll(end.footer().epochs());
     } else {
       read(kept, i);
     }
     return true;
   }
 
-  private void closeWith(Kept kept, SegmentFoot.At end) {
+  private void closeWith(Kept kept, SegmentFooter.At end) {
     kept.end = end;
-    plan.nextIndex = end.foot().lastIndex() + 1;
-    plan.nextOffset = end.foot().nextOffset();
-    plan.logTime = end.foot().lastLogTime();
+    plan.nextIndex = end.footer().lastIndex() + 1;
+    plan.nextOffset = end.footer().nextOffset();
+    plan.logTime = end.footer().lastLogTime();
   }
 
   private void read(Kept kept, int i) throws IOException {
-    FoundSegment segment = kept.found;
+    SegmentMetadata segment = kept.found;
     try (DiskFile file = disk.open(segment.log(), false)) {
       List<IndexEntry> onFile = entriesOnFile(segment);
       List<IndexEntry> known = upToCheckpoint(segment, onFile);
@@ -177,7 +189,7 @@ final class RecoveryScan {
     plan.logTime = kept.cursor.logTime;
   }
 
-  private List<IndexEntry> entriesOnFile(FoundSegment segment) throws IOException {
+  private List<IndexEntry> entriesOnFile(SegmentMetadata segment) throws IOException {
     if (!disk.exists(segment.index())) {
       return List.of();
     }
@@ -187,7 +199,7 @@ final class RecoveryScan {
   }
 
   /** The entries up to the checkpoint: the segment is read from the last one on. */
-  private List<IndexEntry> upToCheckpoint(FoundSegment segment, List<IndexEntry> onFile) {
+  private List<IndexEntry> upToCheckpoint(SegmentMetadata segment, List<IndexEntry> onFile) {
     int count = 0;
     while (count < onFile.size()
         && onFile.get(count).index() <= hint.checkpointIndex() + 1
@@ -222,7 +234,7 @@ final class RecoveryScan {
   private record Outcome(SegmentScanner.Verdict verdict, SegmentScanner scanner) {}
 
   private Outcome scan(Kept kept, DiskFile file, List<IndexEntry> known) throws IOException {
-    FoundSegment segment = kept.found;
+    SegmentMetadata segment = kept.found;
     List<IndexEntry> added = new ArrayList<>();
     for (IndexEntry entry : known) {
       plan.epochs = plan.epochs.with(entry.term(), entry.index(), entry.offset());
@@ -231,13 +243,13 @@ final class RecoveryScan {
     kept.newEntries = added;
     kept.cursor =
         known.isEmpty()
-            ? Cursor.behindHead(
+            ? SegmentCursor.behindHead(
                 segment.name(),
                 segment.headBytes(),
-                segment.head().logTime(),
+                segment.header().logTime(),
                 (int) plan.epochs.lastTerm())
-            : Cursor.at(known.get(known.size() - 1));
-    Cursor cursor = kept.cursor;
+            : SegmentCursor.at(known.get(known.size() - 1));
+    SegmentCursor cursor = kept.cursor;
     SegmentScanner scanner =
         new SegmentScanner(
             file,
@@ -257,16 +269,16 @@ final class RecoveryScan {
   }
 
   /** The marks know where an entry ends, and the chain of all headers up to there. */
-  private String contradictsMark(FoundSegment segment, Cursor cursor) {
+  private String contradictsMark(SegmentMetadata segment, SegmentCursor cursor) {
     long index = cursor.index - 1;
-    IndexMark mark = segment.mark();
+    RecoveryPointSlot mark = segment.mark();
     if (mark != null
         && mark.index() == index
         && mark.position() != 0
         && (mark.position() != cursor.position || mark.chain() != cursor.chain)) {
       return "headers up to here are not those that were synced";
     }
-    SyncMark durable = hint.durableMarkOrNull();
+    RecoveryPoint durable = hint.recoveryPoint();
     if (durable != null
         && durable.index() == index
         && durable.position() != 0
@@ -278,8 +290,8 @@ final class RecoveryScan {
   }
 
   private void judge(Kept kept, int i, Outcome outcome, DiskFile file) throws IOException {
-    FoundSegment segment = kept.found;
-    Cursor cursor = kept.cursor;
+    SegmentMetadata segment = kept.found;
+    SegmentCursor cursor = kept.cursor;
     SegmentScanner scanner = outcome.scanner;
     boolean newest = i == found.size() - 1;
     switch (outcome.verdict) {
@@ -294,7 +306,7 @@ final class RecoveryScan {
         }
       }
       case FOOT -> {
-        kept.end = new SegmentFoot.At(scanner.foot(), cursor.position);
+        kept.end = new SegmentFooter.At(scanner.footer(), cursor.position);
         if (scanner.footEnd() < segment.size()) {
           cutBehind(kept, scanner.footEnd(), "bytes behind the footer", file);
         }
@@ -306,7 +318,7 @@ final class RecoveryScan {
         } else {
           boolean isShort = outcome.verdict == SegmentScanner.Verdict.SHORT;
           if (cursor.index <= protectedIndex
-              || file.hasLostBlocks()
+              || file.hasBadBlocks()
               || !hint.bootChanged() && !(isShort && newest)) {
             throw damageAt(kept, scanner.reason(), file);
           }
@@ -319,30 +331,30 @@ final class RecoveryScan {
   private void cut(Kept kept) {
     kept.cut = true;
     long bytes = kept.found.size() - kept.cursor.position;
-    plan.bytesCut += bytes;
-    plan.firstIndexCut = bytes > 0 ? kept.cursor.index : plan.firstIndexCut;
+    plan.truncatedBytes += bytes;
+    plan.firstTruncatedIndex = bytes > 0 ? kept.cursor.index : plan.firstTruncatedIndex;
   }
 
   private void cutBehind(Kept kept, long from, String what, DiskFile file) throws IOException {
-    if (!hint.bootChanged() || file.hasLostBlocks()) {
+    if (!hint.bootChanged() || file.hasBadBlocks()) {
       throw damageAt(kept, what, file);
     }
     // Written again whole: simpler than a second kind of cut, and as rare.
     kept.end = null;
     kept.newFooter = true;
-    plan.bytesCut += kept.found.size() - from;
-    plan.firstIndexCut = kept.cursor.index;
+    plan.truncatedBytes += kept.found.size() - from;
+    plan.firstTruncatedIndex = kept.cursor.index;
   }
 
-  private boolean nextContinues(int i, Cursor cursor) {
+  private boolean nextContinues(int i, SegmentCursor cursor) {
     SegmentName next = found.get(i + 1).name();
     return next.firstIndex() == cursor.index && next.baseOffset() == cursor.offset;
   }
 
   /** Looks with the help of the index whether anything readable follows, and from where on. */
-  private LogDamagedException damageAt(Kept kept, String reason, DiskFile file) throws IOException {
-    FoundSegment segment = kept.found;
-    Cursor bad = kept.cursor;
+  private CorruptLogException damageAt(Kept kept, String reason, DiskFile file) throws IOException {
+    SegmentMetadata segment = kept.found;
+    SegmentCursor bad = kept.cursor;
     String where = reason + " at position " + bad.position;
     if (disk.exists(segment.index())) {
       try (DiskFile index = disk.open(segment.index(), false)) {
@@ -361,7 +373,8 @@ final class RecoveryScan {
       return false;
     }
     SegmentScanner scanner =
-        new SegmentScanner(file, size, Cursor.at(entry), true, listener::logTimeOf, due -> null);
+        new SegmentScanner(
+            file, size, SegmentCursor.at(entry), true, listener::logTimeOf, due -> null);
     return scanner.scan(entry.index() + 1) == SegmentScanner.Verdict.STOPPED;
   }
 }

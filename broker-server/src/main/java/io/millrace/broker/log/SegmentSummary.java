@@ -1,5 +1,10 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.segment.HeaderIterator;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentFooter;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,18 +35,18 @@ public record SegmentSummary(
     List<SegmentSummary> all = new ArrayList<>();
     int active = view.segments().length - 1;
     for (int i = 0; i < active; i++) {
-      Segment segment = view.segments()[i];
-      SegmentFoot foot = segment.foot();
+      LogSegment segment = view.segments()[i];
+      SegmentFooter footer = segment.footer();
       all.add(
           new SegmentSummary(
               segment.name().baseOffset(),
-              foot.nextOffset(),
+              footer.nextOffset(),
               segment.name().firstIndex(),
-              foot.lastIndex(),
+              footer.lastIndex(),
               segment.fileBytes(),
-              foot.maxTimestamp(),
-              foot.firstLogTime(),
-              foot.lastLogTime(),
+              footer.maxTimestamp(),
+              footer.firstLogTime(),
+              footer.lastLogTime(),
               true));
     }
     if (active >= 0) {
@@ -51,7 +56,7 @@ public record SegmentSummary(
   }
 
   /** The index knows all but what stands behind its last entry, at most 4 KB. */
-  private static SegmentSummary ofActive(LogView view, Segment segment) throws IOException {
+  private static SegmentSummary ofActive(LogView view, LogSegment segment) throws IOException {
     int last = segment.index().floor(IndexEntry.INDEX_FIELD, view.lastIndex());
     IndexEntry entry = last < 0 ? null : segment.index().entry(last);
     long maxTimestamp = -1;
@@ -59,8 +64,8 @@ public record SegmentSummary(
       maxTimestamp = entry.maxTimestamp();
       DiskFile file = segment.log().acquire();
       try {
-        HeaderWalk walk =
-            new HeaderWalk(
+        HeaderIterator walk =
+            new HeaderIterator(
                 segment,
                 file,
                 entry.position(),
@@ -77,7 +82,7 @@ public record SegmentSummary(
     }
     return new SegmentSummary(
         segment.name().baseOffset(),
-        view.logEnd(),
+        view.logEndOffset(),
         segment.name().firstIndex(),
         view.lastIndex(),
         view.position(),

@@ -1,5 +1,12 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.FileCache;
+import io.millrace.broker.io.FileRange;
+import io.millrace.broker.log.segment.CorruptIndexException;
+import io.millrace.broker.log.segment.HeaderIterator;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,20 +22,20 @@ final class SliceBuilder {
   /** One region is one system call to send; more would make fetches of tiny runs slow. */
   private static final int MAX_REGIONS = 64;
 
-  private static final int ENTRIES_AT_ONCE = 16;
+  private static final int INDEX_READ_ENTRIES = 16;
 
   private final LogView view;
   private final long endOffset;
   private final int maxBytes;
-  private final List<FileRegion> regions = new ArrayList<>();
-  private final List<FileHandles.Handle> handles = new ArrayList<>();
+  private final List<FileRange> regions = new ArrayList<>();
+  private final List<FileCache.Handle> handles = new ArrayList<>();
 
   private long baseOffset = -1;
   private long nextOffset;
   private int bytes;
   private boolean full;
 
-  private Segment segment;
+  private LogSegment segment;
   private DiskFile file;
   private int regionStart;
   private int position;
@@ -43,8 +50,8 @@ final class SliceBuilder {
 
   static FetchSlice build(LogView view, long offset, long endOffset, int maxBytes)
       throws IOException {
-    long end = Math.min(endOffset, view.logEnd());
-    if (offset < view.logStart() || offset >= end) {
+    long end = Math.min(endOffset, view.logEndOffset());
+    if (offset < view.logStartOffset() || offset >= end) {
       return FetchSlice.empty(offset);
     }
     SliceBuilder builder = new SliceBuilder(view, offset, end, maxBytes);
@@ -55,14 +62,14 @@ final class SliceBuilder {
       }
       return builder.slice(offset);
     } catch (IOException | RuntimeException | Error e) {
-      builder.handles.forEach(FileHandles.Handle::giveBack);
+      builder.handles.forEach(FileCache.Handle::releaseRetained);
       throw e;
     }
   }
 
   private FetchSlice slice(long offset) {
     if (bytes == 0) {
-      handles.forEach(FileHandles.Handle::giveBack);
+      handles.forEach(FileCache.Handle::releaseRetained);
       return FetchSlice.empty(offset);
     }
     int lastTerm = (int) view.epochs().termOfOffset(nextOffset - 1);
@@ -74,13 +81,13 @@ final class SliceBuilder {
       return;
     }
     segment = view.segments()[ordinal];
-    file = segment.log().lend();
+    file = segment.log().retain();
     handles.add(segment.log());
     int end = view.endPosition(ordinal);
     long wanted = nextOffset;
     int at = seekRecords(wanted, end, -1);
     if (at < 0) {
-      throw new IndexDamagedException(segment, "offset " + wanted + " is not in the index");
+      throw new CorruptIndexException(segment, "offset " + wanted + " is not in the index");
     }
     skipTo(wanted, end);
     while (at >= 0 && !full) {
@@ -93,13 +100,13 @@ final class SliceBuilder {
    * Goes to the last index entry at or before an offset; its ordinal, -1 if no record batches stand
    * there or it is not behind {@code behind}.
    */
-  private int seekRecords(long offset, int end, int behind) throws IOException {
+  private int seekRecords(long offset, int end, int afterPosition) throws IOException {
     int at = segment.index().floor(IndexEntry.OFFSET_FIELD, offset);
     IndexEntry entry = at < 0 ? null : segment.index().entry(at);
     if (entry == null
         || !entry.isRecords()
         || entry.position() >= end
-        || entry.position() <= behind) {
+        || entry.position() <= afterPosition) {
       return -1;
     }
     position = entry.position();
@@ -112,13 +119,13 @@ final class SliceBuilder {
   /** Goes on to the batch that holds an offset. */
   private void skipTo(long offset, int end) throws IOException {
     if (nextOffset < offset) {
-      HeaderWalk walk = walk(end, false);
-      while (walk.next() && walk.nextOffset() <= offset) {
+      HeaderIterator headers = headers(end, false);
+      while (headers.next() && headers.nextOffset() <= offset) {
         // Batches before the one asked for.
       }
-      position = walk.position();
-      index = walk.index();
-      nextOffset = walk.offset();
+      position = headers.position();
+      index = headers.index();
+      nextOffset = headers.offset();
       regionStart = position;
     }
     if (baseOffset < 0) {
@@ -126,8 +133,8 @@ final class SliceBuilder {
     }
   }
 
-  private HeaderWalk walk(int end, boolean trusted) {
-    return new HeaderWalk(segment, file, position, end, index, nextOffset, trusted);
+  private HeaderIterator headers(int end, boolean trusted) {
+    return new HeaderIterator(segment, file, position, end, index, nextOffset, trusted);
   }
 
   /**
@@ -137,7 +144,7 @@ final class SliceBuilder {
   private int addRun(int fromEntry, int end, long segmentEndOffset) throws IOException {
     int at = fromEntry;
     while (true) {
-      List<IndexEntry> entries = segment.index().entries(at, ENTRIES_AT_ONCE);
+      List<IndexEntry> entries = segment.index().entries(at, INDEX_READ_ENTRIES);
       for (IndexEntry entry : entries) {
         if (entry.position() >= end) {
           addUpTo(end, segmentEndOffset, 0);
@@ -168,13 +175,13 @@ final class SliceBuilder {
       nextOffset = boundaryOffset;
       index = boundaryIndex;
     } else {
-      HeaderWalk walk = walk(boundary, true);
-      while (walk.next()
-          && walk.nextOffset() <= endOffset
-          && (bytes == 0 || (long) bytes + walk.size() <= maxBytes)) {
-        bytes += walk.size();
-        position += walk.size();
-        nextOffset = walk.nextOffset();
+      HeaderIterator headers = headers(boundary, true);
+      while (headers.next()
+          && headers.nextOffset() <= endOffset
+          && (bytes == 0 || (long) bytes + headers.size() <= maxBytes)) {
+        bytes += headers.size();
+        position += headers.size();
+        nextOffset = headers.nextOffset();
       }
       full = true;
     }
@@ -183,7 +190,7 @@ final class SliceBuilder {
 
   private void closeRegion() {
     if (position > regionStart) {
-      regions.add(new FileRegion(file, regionStart, position - regionStart));
+      regions.add(new FileRange(file, regionStart, position - regionStart));
       regionStart = position;
       full |= regions.size() >= MAX_REGIONS;
     }

@@ -1,8 +1,8 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.FileRange;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.FileRegion;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
@@ -156,7 +156,7 @@ final class ResponseWriter {
       return false;
     }
     for (FetchSlice slice : response.slices()) {
-      for (FileRegion region : slice.regions()) {
+      for (FileRange region : slice.regions()) {
         if (region.file().channelOrNull() == null) {
           return false;
         }
@@ -168,7 +168,7 @@ final class ResponseWriter {
   private ChannelFuture transfer(OutboundResponse response) {
     ChannelFuture last = null;
     for (FetchSlice slice : response.slices()) {
-      for (FileRegion region : slice.regions()) {
+      for (FileRange region : slice.regions()) {
         last =
             channel.write(
                 new SliceRegion(
@@ -183,7 +183,7 @@ final class ResponseWriter {
     ByteBuf copy = channel.alloc().ioBuffer(Math.toIntExact(sliceBytes));
     try {
       for (FetchSlice slice : response.slices()) {
-        for (FileRegion region : slice.regions()) {
+        for (FileRange region : slice.regions()) {
           readInto(copy, region.file(), region.position(), region.length());
         }
       }

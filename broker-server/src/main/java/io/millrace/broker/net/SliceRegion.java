@@ -1,6 +1,6 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.DiskFile;
 import io.netty.channel.FileRegion;
 import io.netty.util.AbstractReferenceCounted;
 import java.io.EOFException;

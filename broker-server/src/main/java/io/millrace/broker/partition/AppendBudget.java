@@ -1,6 +1,6 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**

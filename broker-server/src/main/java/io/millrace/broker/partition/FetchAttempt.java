@@ -1,7 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.LogDamagedException;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchRequest;
@@ -154,7 +154,7 @@ final class FetchAttempt {
       }
       return slice;
     } catch (IOException | RuntimeException e) {
-      if (e instanceof LogDamagedException damage) {
+      if (e instanceof CorruptLogException damage) {
         target.partition.reportCorruption(damage);
       }
       checks[i] =

@@ -2,8 +2,8 @@ package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
@@ -179,7 +179,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** What was to be read is damaged here: another replica has to serve it, and to mend this one. */
-  void reportCorruption(LogDamagedException damage) {
+  void reportCorruption(CorruptLogException damage) {
     raft.reportCorruption(damage);
   }
 
@@ -250,7 +250,7 @@ public final class Partition implements ReplicaStateMachine {
     // Control entries move no end, so they wake nobody.
     if (highWatermark != wokenEnd) {
       wokenEnd = highWatermark;
-      if (log.logEnd() < highWatermark) {
+      if (log.logEndOffset() < highWatermark) {
         // Before the waiters look: who finds nothing yet is woken by the write.
         writePending = true;
       }
@@ -264,12 +264,12 @@ public final class Partition implements ReplicaStateMachine {
    * then, or only what the write will replace.
    */
   private void verifyLogEndOffset(long lastIndex) {
-    long logEndOffset = log.logEnd();
+    long logEndOffset = log.logEndOffset();
     // Read twice: both values are from one moment if the end stood still meanwhile.
     boolean comparable =
         log.lastIndex() == lastIndex
             && log.termAt(lastIndex) == appliedTerm
-            && log.logEnd() == logEndOffset;
+            && log.logEndOffset() == logEndOffset;
     if (comparable && logEndOffset != state.nextOffset()) {
       String what =
           id
@@ -287,7 +287,7 @@ public final class Partition implements ReplicaStateMachine {
   @Override
   public void logWritten(long lastIndex) {
     sequencer.logWritten(lastIndex);
-    if (writePending && log.logEnd() >= highWatermark) {
+    if (writePending && log.logEndOffset() >= highWatermark) {
       writePending = false;
       waiters.forEach(FetchWaiter::dataArrived);
     }
@@ -393,12 +393,12 @@ public final class Partition implements ReplicaStateMachine {
 
   /** Tells all replicas that the log begins where this one's does, if it leads. */
   public void replicateLocalLogStart() {
-    sequencer.moveLogStart(log.logStart(), error -> {});
+    sequencer.moveLogStart(log.logStartOffset(), error -> {});
   }
 
   /** First offset that can be read. */
   public long logStartOffset() {
-    return Math.max(logStartOffset, log.logStart());
+    return Math.max(logStartOffset, log.logStartOffset());
   }
 
   /** Log time of the last applied TIME entry, 0 = there was none. */
@@ -413,7 +413,7 @@ public final class Partition implements ReplicaStateMachine {
 
   /** Behind the last record that can be read here: committed, and written locally. */
   public long readableEnd() {
-    return Math.min(highWatermark, log.logEnd());
+    return Math.min(highWatermark, log.logEndOffset());
   }
 
   /** Term in which this replica leads and has started; 0 = it does not. */
@@ -430,7 +430,7 @@ public final class Partition implements ReplicaStateMachine {
         id,
         leaderTerm,
         logStartOffset(),
-        log.logEnd(),
+        log.logEndOffset(),
         highWatermark,
         readableEnd(),
         sequencer.inFlightEntries(),

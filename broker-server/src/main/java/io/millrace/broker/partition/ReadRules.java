@@ -59,7 +59,7 @@ final class ReadRules {
     if (position > highWatermark) {
       return beyondEnd(position, highWatermark);
     }
-    long readableEnd = Math.min(highWatermark, log.logEnd());
+    long readableEnd = Math.min(highWatermark, log.logEndOffset());
     return position < readableEnd
         ? new ReadCheck.Ready(readableEnd)
         : new ReadCheck.Wait(position < highWatermark);

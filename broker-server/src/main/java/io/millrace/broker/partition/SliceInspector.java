@@ -1,8 +1,8 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.FileRange;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.FileRegion;
 import io.millrace.protocol.batch.BatchHeader;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -25,7 +25,7 @@ public interface SliceInspector {
   private static long countControlBatches(FetchSlice slice) throws IOException {
     long found = 0;
     ByteBuffer header = ByteBuffer.allocate(BatchHeader.SIZE);
-    for (FileRegion region : slice.regions()) {
+    for (FileRange region : slice.regions()) {
       long end = region.position() + region.length();
       for (long at = region.position(); at < end; ) {
         readHeader(region.file(), header, at);

@@ -1,9 +1,9 @@
 package io.millrace.broker.peer;
 
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.TwoCopies;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.MirroredProperties;
+import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.Map;
@@ -27,15 +27,16 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   private static final int FORMAT = 1;
   private static final Logger LOG = LoggerFactory.getLogger(KnownPeers.class);
 
-  private final TwoCopies file;
+  private final MirroredProperties file;
   private final Map<String, String> incarnations = new TreeMap<>();
 
-  private KnownPeers(TwoCopies file) {
+  private KnownPeers(MirroredProperties file) {
     this.file = file;
   }
 
   public static KnownPeers open(Disk disk, DataDirectory directory) throws IOException {
-    KnownPeers peers = new KnownPeers(new TwoCopies(disk, directory.raft().resolve(FILE), FORMAT));
+    KnownPeers peers =
+        new KnownPeers(new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT));
     if (peers.file.exists()) {
       peers.incarnations.putAll(directory.read(peers.file));
     }

@@ -1,8 +1,8 @@
 package io.millrace.broker.raft;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.log.DiskWaits;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -109,7 +109,7 @@ final class Checkpointer {
     if (stopped || index <= lastIndex || log.lastIndex() < index || log.termAt(index) != term) {
       return;
     }
-    DiskWaits.Wait wait = log.waits().begin();
+    PendingIo.Operation wait = log.pendingIo().begin();
     try {
       log.sync();
       store.write(

@@ -1,7 +1,7 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.RaftTransport;

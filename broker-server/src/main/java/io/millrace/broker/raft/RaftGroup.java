@@ -1,6 +1,6 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.log.LogDamagedException;
+import io.millrace.broker.log.segment.CorruptLogException;
 import java.nio.ByteBuffer;
 import java.util.List;
 
@@ -52,7 +52,7 @@ public interface RaftGroup {
   List<Integer> votersLowOnSpace();
 
   /** Reports log corruption. The replica stops and is repaired from its peers. */
-  void reportCorruption(LogDamagedException corruption);
+  void reportCorruption(CorruptLogException corruption);
 
   /**
    * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership

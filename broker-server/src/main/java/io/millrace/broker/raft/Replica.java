@@ -5,11 +5,11 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.Task;
-import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.log.LogSalvage;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -102,7 +102,7 @@ public final class Replica implements RaftGroup {
       RaftContext context,
       ReplicaSpec spec,
       StateMachineFactory factory,
-      SyncMark failedAbove,
+      RecoveryPoint failedAbove,
       boolean tailMayBeLost,
       Consumer<Failure> onFailure)
       throws ReplicaNotStartedException {
@@ -164,9 +164,9 @@ public final class Replica implements RaftGroup {
       }
     } catch (IOException | RuntimeException e) {
       factory.ended(stateMachine);
-      throw e instanceof LogDamagedException
+      throw e instanceof CorruptLogException
           ? new ReplicaFiles.Opening(context.disk(), context.hardState(), spec, context.rebooted())
-              .damaged((LogDamagedException) e)
+              .damaged((CorruptLogException) e)
           : new ReplicaNotStartedException("cannot be restored: " + e.getMessage(), true, e);
     }
     if (!node.init(options(storage, snapshots))) {
@@ -187,7 +187,7 @@ public final class Replica implements RaftGroup {
         spec.name(),
         spec.self(),
         log.lastIndex(),
-        log.recovery().oneLine());
+        log.recovery().summary());
   }
 
   private GroupNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
@@ -249,14 +249,14 @@ public final class Replica implements RaftGroup {
   }
 
   @Override
-  public void reportCorruption(LogDamagedException corruption) {
+  public void reportCorruption(CorruptLogException corruption) {
     storageFailed(corruption);
   }
 
   public void storageFailed(Exception cause) {
     String reason =
         cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();
-    if (cause instanceof LogDamagedException corruption) {
+    if (cause instanceof CorruptLogException corruption) {
       String why = "damaged log: " + reason;
       fail(
           new Failure(why, cause),
@@ -333,7 +333,7 @@ public final class Replica implements RaftGroup {
     try {
       return truncator.advance(
           node, logStartOffset, maxIndexToDrop, jraftAppliedIndex(), delay, onProgress);
-    } catch (LogFailedException | LogDamagedException e) {
+    } catch (LogFailedException | CorruptLogException e) {
       storageFailed(e);
       throw e;
     }
@@ -351,16 +351,16 @@ public final class Replica implements RaftGroup {
   }
 
   private boolean compareLogStart() throws IOException {
-    long offset = log.logStart(); // Read first: the state advances before the log.
+    long offset = log.logStartOffset(); // Read first: the state advances before the log.
     long first = log.firstIndex();
     if (stateMachine.isValidLogStart(offset)) {
       return true;
     }
-    if (LogSalvage.isBeginGivenUp(context.disk(), spec.directory(), first)) {
+    if (LogSalvage.isLossAcceptedBefore(context.disk(), spec.directory(), first)) {
       return false;
     }
     reportCorruption(
-        new LogDamagedException(
+        new CorruptLogException(
             spec.directory(),
             first - 1,
             first - 1,
@@ -554,7 +554,7 @@ public final class Replica implements RaftGroup {
 
   /** Returns whether a disk operation of this replica has been blocked for several seconds. */
   public boolean isDiskHung() {
-    return log.waits().longestNanos() > DISK_HUNG_NANOS;
+    return log.pendingIo().longestNanos() > DISK_HUNG_NANOS;
   }
 
   boolean isLeaderless() {

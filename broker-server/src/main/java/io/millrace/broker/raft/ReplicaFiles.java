@@ -1,14 +1,14 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.log.LogFormatException;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -44,7 +44,7 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
       RaftContext context,
       ReplicaSpec spec,
       LogListener listener,
-      SyncMark failedAbove,
+      RecoveryPoint failedAbove,
       boolean tailMayBeLost)
       throws ReplicaNotStartedException {
     return new Opening(context.disk(), context.hardState(), spec, context.rebooted())
@@ -56,7 +56,7 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
    */
   public record Opening(Disk disk, HardStateStore votes, ReplicaSpec spec, boolean bootChanged) {
 
-    public ReplicaFiles open(LogListener listener, SyncMark failedNow, boolean tailMayBeLost)
+    public ReplicaFiles open(LogListener listener, RecoveryPoint failedNow, boolean tailMayBeLost)
         throws ReplicaNotStartedException {
       HardState state = votes.state(spec.groupId());
       boolean startedBefore = votes.contains(spec.groupId());
@@ -77,7 +77,7 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
       if (state.failedAbove() != null && !always) {
         throw suspect("an fsync failed");
       }
-      SyncMark failedAbove = failedNow != null ? failedNow : state.failedAbove();
+      RecoveryPoint failedAbove = failedNow != null ? failedNow : state.failedAbove();
       CheckpointStore checkpoints;
       PartitionLog log;
       long checkpointIndex = 0;
@@ -97,7 +97,7 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
                 new RecoveryHint(
                     checkpointIndex, state.recoveryPoint(), bootChanged || failedAbove != null),
                 listener);
-      } catch (LogDamagedException e) {
+      } catch (CorruptLogException e) {
         throw damaged(e);
       } catch (LogFormatException e) {
         throw new ReplicaNotStartedException(e.getMessage(), false, e);
@@ -143,11 +143,11 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
      */
     private ReplicaNotStartedException fsyncFailed(long checkpointIndex, LogFailedException cause)
         throws ReplicaNotStartedException {
-      SyncMark found = cause.lastSynced();
-      SyncMark onDisk =
+      RecoveryPoint found = cause.lastSynced();
+      RecoveryPoint onDisk =
           found != null && found.index() >= checkpointIndex
               ? found
-              : new SyncMark(checkpointIndex, 0, 0);
+              : new RecoveryPoint(checkpointIndex, 0, 0);
       store(() -> votes.saveSyncFailure(spec.groupId(), onDisk));
       return suspect("an fsync failed at the start: " + cause.getMessage());
     }
@@ -177,7 +177,8 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
      */
     private void refuseIfCutBelowWhatWasAcknowledged(PartitionLog log)
         throws ReplicaNotStartedException {
-      if (log.recovery().cutToMark() && spec.logConfig().fsync() != FsyncPolicy.ALWAYS) {
+      if (log.recovery().truncatedAfterSyncFailure()
+          && spec.logConfig().fsync() != FsyncPolicy.ALWAYS) {
         throw suspect("an fsync failed, and the log was cut back to " + log.lastIndex());
       }
     }
@@ -232,7 +233,7 @@ public record ReplicaFiles(PartitionLog log, CheckpointStore checkpoints, Checkp
     }
 
     /** Entries of the log cannot be read; what they were, other replicas know. */
-    ReplicaNotStartedException damaged(LogDamagedException damage) {
+    ReplicaNotStartedException damaged(CorruptLogException damage) {
       String reason = "damaged log: " + damage.getMessage();
       return refuse(
           reason, damage, () -> votes.saveCorruption(spec.groupId(), damage.firstIndex(), reason));

@@ -1,7 +1,7 @@
 package io.millrace.broker.raft;
 
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -34,8 +34,8 @@ public final class ReplicaLogListener implements LogListener {
   }
 
   @Override
-  public void lowerDurableMark(SyncMark mark) throws IOException {
-    SyncMark stored = hardState.state(groupId).recoveryPoint();
+  public void lowerRecoveryPoint(RecoveryPoint mark) throws IOException {
+    RecoveryPoint stored = hardState.state(groupId).recoveryPoint();
     if (stored != null && stored.index() > mark.index()) {
       hardState.saveRecoveryPoints(Map.of(groupId, mark));
     }

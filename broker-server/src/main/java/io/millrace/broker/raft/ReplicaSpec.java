@@ -2,7 +2,7 @@ package io.millrace.broker.raft;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.segment.LogIdentity;
 import java.nio.file.Path;
 import java.util.List;
 

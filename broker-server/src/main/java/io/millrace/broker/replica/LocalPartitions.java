@@ -1,7 +1,6 @@
 package io.millrace.broker.replica;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.ReplicaDirectories;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
@@ -9,7 +8,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionId;
@@ -267,7 +266,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public void stopAndQuarantine(ReplicaId id) throws IOException {
     stop(id);
-    directories.setAside(id);
+    directories.quarantine(id);
     forget(id);
   }
 
@@ -302,12 +301,12 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   public void discard(ReplicaId id) throws IOException {
     if (directories.state(id) == DirectoryState.FOREIGN) {
       // A newer replica owns the directory. Only finish any interrupted deletion.
-      directories.deleteMoved(id);
+      directories.deleteMarked(id);
       return;
     }
     stop(id);
-    directories.moveToDelete(id);
-    directories.deleteMoved(id);
+    directories.markForDeletion(id);
+    directories.deleteMarked(id);
     forget(id);
   }
 

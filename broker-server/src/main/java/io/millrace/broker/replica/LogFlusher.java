@@ -2,7 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
@@ -90,7 +90,7 @@ final class LogFlusher {
     for (ReplicaSlot slot : slots.get()) {
       Replica replica = slot.replica;
       if (replica != null
-          && !replica.log().syncMark().equals(votes.state(slot.groupId()).recoveryPoint())) {
+          && !replica.log().recoveryPoint().equals(votes.state(slot.groupId()).recoveryPoint())) {
         changed.put(slot.groupId(), replica.log());
       }
     }
@@ -98,14 +98,14 @@ final class LogFlusher {
       return;
     }
     try {
-      votes.saveRecoveryPoints(changed.keySet(), group -> changed.get(group).syncMark());
+      votes.saveRecoveryPoints(changed.keySet(), group -> changed.get(group).recoveryPoint());
     } catch (IOException e) {
       LOG.error("sync marks cannot be stored: {}", e.getMessage());
     }
   }
 
   /** The last mark of a log that was closed. */
-  void save(ReplicaSlot slot, SyncMark mark) {
+  void save(ReplicaSlot slot, RecoveryPoint mark) {
     try {
       if (mark != null) {
         votes.saveRecoveryPoints(Map.of(slot.groupId(), mark));

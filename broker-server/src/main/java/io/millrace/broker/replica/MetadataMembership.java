@@ -1,9 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.TwoCopies;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.MirroredProperties;
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.raft.ReplicaSpec;
 import java.io.IOException;
 import java.util.Map;
@@ -42,7 +42,7 @@ public final class MetadataMembership {
   private final ReplicaManager replicas;
   private final MetadataGroup group;
   private final Executor executor;
-  private final TwoCopies file;
+  private final MirroredProperties file;
   private volatile int idx; // written under this; 0 = founder, -1 = not known yet
 
   public MetadataMembership(
@@ -56,7 +56,7 @@ public final class MetadataMembership {
     this.replicas = replicas;
     this.group = group;
     this.executor = executor;
-    file = new TwoCopies(disk, directory.raft().resolve(FILE), FORMAT);
+    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
     idx =
         file.exists()
             ? Integer.parseInt(directory.read(file).get(IDX))

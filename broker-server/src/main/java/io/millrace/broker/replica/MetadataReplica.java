@@ -1,13 +1,13 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.RaftDirectory;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.datadir.RaftDirectory;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaStateMachine;

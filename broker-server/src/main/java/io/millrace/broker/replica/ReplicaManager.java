@@ -1,6 +1,6 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.Replica;
@@ -68,7 +68,7 @@ public final class ReplicaManager implements AutoCloseable {
         .network()
         .disks()
         .setLocal(
-            () -> context.diskSpace().level() != DiskSpace.Level.ROOMY,
+            () -> context.diskSpace().level() != DiskSpace.Level.NORMAL,
             () -> !withHungDisk().isEmpty());
     // The sooner leaders hear of a full disk, the less they have on its way to it.
     context.diskSpace().onChange(context.network()::pingNow);

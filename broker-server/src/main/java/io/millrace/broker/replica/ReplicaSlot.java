@@ -1,6 +1,6 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.StateMachineFactory;
@@ -47,7 +47,7 @@ final class ReplicaSlot {
   long startedNanos;
 
   /** The log failed in this process: nothing above this mark of it may be kept. */
-  SyncMark failedAbove;
+  RecoveryPoint failedAbove;
 
   /** Its log was closed with bytes that may not be on disk. */
   volatile boolean unsynced;

@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.RetentionTimes;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.RetentionPolicy;
 import io.millrace.broker.raft.DeleteDelay;
@@ -101,7 +101,7 @@ public final class RetentionManager implements AutoCloseable {
       return;
     }
     try {
-      boolean hasSpace = diskLevel.get() == DiskSpace.Level.ROOMY;
+      boolean hasSpace = diskLevel.get() == DiskSpace.Level.NORMAL;
       replica.retainNewest(
           hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
           new DeleteDelay(times.deleteDelayMillis(), hasSpace ? METADATA_BYTES / 4 : 0),
@@ -185,7 +185,7 @@ public final class RetentionManager implements AutoCloseable {
 
   static DeleteDelay delayFor(
       TopicSettings settings, long deleteDelayMillis, DiskSpace.Level level) {
-    if (level != DiskSpace.Level.ROOMY) {
+    if (level != DiskSpace.Level.NORMAL) {
       return new DeleteDelay(deleteDelayMillis, 0); // Free the space as soon as possible.
     }
     // Use the smaller limit. Validation ensures that this is the retention size if both are set.

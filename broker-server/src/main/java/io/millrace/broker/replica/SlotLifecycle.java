@@ -2,7 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.Replica;
@@ -203,14 +203,14 @@ final class SlotLifecycle {
     boolean always = slot.spec.logConfig().fsync() == FsyncPolicy.ALWAYS;
     // A failed append, as on a full disk, under the other policies: what was acknowledged was
     // written before and is as good as it was. Cutting back to the mark would lose it.
-    boolean inDoubt = always ? log.failed() : log.writtenInDoubt();
+    boolean inDoubt = always ? log.failed() : log.durabilityUnknown();
     if (inDoubt) {
       // What a failed fsync covered is unknown and reading it back proves nothing. With "always"
       // nothing above the sync mark was acknowledged, so cutting back to it is safe; with the other
       // policies the cut part may have been.
       // From memory: what is stored of the mark can be older, and cutting there would lose more.
-      slot.failedAbove = log.syncMark();
-      saveSyncFailure(slot, log.syncMark());
+      slot.failedAbove = log.recoveryPoint();
+      saveSyncFailure(slot, log.recoveryPoint());
       if (!always && votes.state(group).health() == StoredHealth.STORED_OK) {
         saveSuspect(slot);
       }
@@ -223,7 +223,7 @@ final class SlotLifecycle {
   }
 
   /** For later processes: this one knows, and the log's own note may not be written. */
-  private void saveSyncFailure(ReplicaSlot slot, SyncMark mark) {
+  private void saveSyncFailure(ReplicaSlot slot, RecoveryPoint mark) {
     try {
       votes.saveSyncFailure(slot.groupId(), mark);
     } catch (IOException e) {
@@ -254,7 +254,7 @@ final class SlotLifecycle {
         slot.replica = null;
         slot.unsynced = log.failed();
         if (!log.failed()) {
-          marks.save(slot, log.syncMark());
+          marks.save(slot, log.recoveryPoint());
         }
       }
     }

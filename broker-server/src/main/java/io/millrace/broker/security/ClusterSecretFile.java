@@ -1,7 +1,7 @@
 package io.millrace.broker.security;
 
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -59,7 +59,7 @@ public final class ClusterSecretFile {
         channel.force(true);
       }
       Files.move(temporary, file);
-      new DirectDisk().syncDirectory(directory);
+      new LocalDisk().syncDirectory(directory);
       return true;
     } catch (FileAlreadyExistsException another) {
       read(file); // Made by somebody else meanwhile: that one counts.

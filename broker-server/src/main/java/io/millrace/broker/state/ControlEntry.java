@@ -51,7 +51,7 @@ public sealed interface ControlEntry {
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
         case CONF, NO_OP -> new Neutral(record.type());
         // In files only, of the metadata group, or of later versions.
-        case SEGMENT_HEAD, SEGMENT_FOOT, METADATA, CLEAN_POINT -> throw unknown(record);
+        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, CLEAN_POINT -> throw unknown(record);
       };
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       throw new UnknownControlEntryException("unreadable control entry: " + e.getMessage(), e);

@@ -5,13 +5,13 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkCounters;
@@ -28,11 +28,11 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.SliceInspector;
 import io.millrace.broker.peer.ClusterClock;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.DeleteRecordsPartition;
@@ -100,7 +100,7 @@ class DataPathTest {
   void start() throws Exception {
     log =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             dir.resolve("log"),
             new LogIdentity("shop", ID.topicId(), ID.partition()),
             new LogConfig(FsyncPolicy.OS, 1_000, LogConfig.DEFAULT_SEGMENT_BYTES),
@@ -362,7 +362,7 @@ class DataPathTest {
     assertThat(response.getResultsList().stream().map(ProduceResult::getBaseOffset).toList())
         .containsExactly(0L, -1L, -1L, -1L, -1L, -1L, -1L, -1L, 1L);
     assertThat(partition.highWatermark()).isEqualTo(2);
-    assertThat(log.logEnd()).isEqualTo(2);
+    assertThat(log.logEndOffset()).isEqualTo(2);
   }
 
   @Test

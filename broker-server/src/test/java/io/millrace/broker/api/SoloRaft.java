@@ -1,8 +1,8 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.log.LogDamagedException;
-import io.millrace.broker.log.LogEntry;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -68,7 +68,7 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
           awaitRelease();
           try {
             applied++;
-            log.append(List.of(new LogEntry(applied, TERM, batch.duplicate())));
+            log.append(List.of(new BatchEntry(applied, TERM, batch.duplicate())));
             machine.logWritten(applied);
             machine.apply(applied, TERM, batch.asReadOnlyBuffer(), callback);
             machine.applyBatchEnd(applied);
@@ -119,7 +119,7 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   }
 
   @Override
-  public void reportCorruption(LogDamagedException damage) {
+  public void reportCorruption(CorruptLogException damage) {
     throw new AssertionError(damage);
   }
 

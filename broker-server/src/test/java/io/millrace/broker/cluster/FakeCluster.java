@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.log.LogDamagedException;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -149,7 +149,7 @@ public final class FakeCluster {
     }
 
     @Override
-    public void reportCorruption(LogDamagedException damage) {
+    public void reportCorruption(CorruptLogException damage) {
       throw new AssertionError(damage);
     }
 

@@ -4,6 +4,7 @@ import static java.util.concurrent.TimeUnit.HOURS;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -31,7 +32,7 @@ class LogPrefixTest {
         public void failed(String reason, Throwable cause) {}
 
         @Override
-        public void lowerDurableMark(SyncMark mark) {}
+        public void lowerRecoveryPoint(RecoveryPoint mark) {}
 
         @Override
         public void rolled() {
@@ -55,7 +56,7 @@ class LogPrefixTest {
   }
 
   private void append(PartitionLog log, ByteBuffer batch) throws IOException {
-    log.append(List.of(new LogEntry(log.lastIndex() + 1, term, batch)));
+    log.append(List.of(new BatchEntry(log.lastIndex() + 1, term, batch)));
   }
 
   /** Batches of one record, three to a segment. */
@@ -85,8 +86,8 @@ class LogPrefixTest {
       ByteBuffer first = log.read(1);
       log.prefix().drop(second);
       assertThat(log.firstIndex()).isEqualTo(second);
-      assertThat(log.logStart()).isEqualTo(second - 1);
-      assertThat(log.logEnd()).isEqualTo(10);
+      assertThat(log.logStartOffset()).isEqualTo(second - 1);
+      assertThat(log.logEndOffset()).isEqualTo(10);
       assertThat(log.read(1)).isNull();
       assertThat(log.termAt(1)).isZero();
       assertThat(log.slice(0, 10, 1 << 20).isEmpty()).isTrue();
@@ -159,19 +160,19 @@ class LogPrefixTest {
       log.prefix().drop(3);
       assertThat(log.firstIndex()).isEqualTo(3);
       assertThat(log.lastIndex()).isEqualTo(2);
-      assertThat(log.logStart()).isEqualTo(1);
-      assertThat(log.logEnd()).isEqualTo(1);
+      assertThat(log.logStartOffset()).isEqualTo(1);
+      assertThat(log.logEndOffset()).isEqualTo(1);
       assertThat(log.epochs().size()).isZero();
       log.prefix().deleteDropped(0, 0, 0);
     }
     try (PartitionLog log = open(0)) {
       assertThat(log.firstIndex()).isEqualTo(3);
       assertThat(log.lastIndex()).isEqualTo(2);
-      assertThat(log.logStart()).isEqualTo(1);
-      assertThat(log.logEnd()).isEqualTo(1);
+      assertThat(log.logStartOffset()).isEqualTo(1);
+      assertThat(log.logEndOffset()).isEqualTo(1);
       records(log, 1);
       assertThat(log.termAt(3)).isEqualTo(term);
-      assertThat(log.logEnd()).isEqualTo(2);
+      assertThat(log.logEndOffset()).isEqualTo(2);
     }
   }
 
@@ -234,10 +235,10 @@ class LogPrefixTest {
 
   @Test
   void replicasOfTheSameEntriesCloseTheSameSegments() throws IOException {
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     for (int i = 1; i <= 60; i++) {
       entries.add(
-          new LogEntry(
+          new BatchEntry(
               i,
               1,
               i % 5 == 0 ? TestBatches.time(1000L * i) : TestBatches.records(1, 100 + i, 1000, i)));

@@ -2,6 +2,8 @@ package io.millrace.broker.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.segment.LogIdentity;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -14,15 +16,15 @@ import java.util.UUID;
  * Drives a log on a {@link SimulatedDisk} through operations and crashes and knows, after each,
  * what the log must and may hold.
  */
-final class LogScript implements LogListener {
+public final class LogScript implements LogListener {
 
-  static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 2);
-  static final Path DIRECTORY = Path.of("/data/topics/t-2");
+  public static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 2);
+  public static final Path DIRECTORY = Path.of("/data/topics/t-2");
 
-  final SimulatedDisk disk;
+  public final SimulatedDisk disk;
   final LogConfig config;
-  final Random random;
-  PartitionLog log;
+  public final Random random;
+  public PartitionLog log;
   RecoveryReport lastReport;
 
   /** What the log holds if everything that was begun is done. */
@@ -38,13 +40,13 @@ final class LogScript implements LogListener {
   private long durable;
 
   /** What the owner keeps durably: as in the votes files and checkpoints. */
-  private SyncMark storedMark;
+  private RecoveryPoint storedMark;
 
   private long checkpoint;
   private String openedBoot;
   private long timestamp = 1000;
 
-  LogScript(long seed, FsyncPolicy fsync, long segmentBytes) {
+  public LogScript(long seed, FsyncPolicy fsync, long segmentBytes) {
     this.disk = new SimulatedDisk(seed);
     this.random = new Random(seed * 31 + 7);
     this.config = new LogConfig(fsync, fsync == FsyncPolicy.INTERVAL ? 100 : 0, segmentBytes);
@@ -57,7 +59,7 @@ final class LogScript implements LogListener {
   public void failed(String reason, Throwable cause) {}
 
   @Override
-  public void lowerDurableMark(SyncMark mark) {
+  public void lowerRecoveryPoint(RecoveryPoint mark) {
     if (storedMark != null && storedMark.index() > mark.index()) {
       storedMark = mark;
     }
@@ -65,7 +67,7 @@ final class LogScript implements LogListener {
 
   @Override
   public void rolled() {
-    storedMark = log == null ? storedMark : log.syncMark();
+    storedMark = log == null ? storedMark : log.recoveryPoint();
   }
 
   @Override
@@ -81,7 +83,7 @@ final class LogScript implements LogListener {
     return new RecoveryHint(checkpoint, storedMark, bootChanged);
   }
 
-  void open() throws IOException {
+  public void open() throws IOException {
     log = PartitionLog.open(disk, DIRECTORY, IDENTITY, config, hint(), this);
     lastReport = log.recovery();
     openedBoot = disk.bootId();
@@ -105,13 +107,13 @@ final class LogScript implements LogListener {
   }
 
   void append(int count) throws IOException {
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     ModelLog after = model.copy();
     possible.clear();
     possible.add(model.copy());
     for (int i = 0; i < count; i++) {
       long term = after.lastTerm() + (random.nextInt(10) == 0 ? 1 + random.nextInt(2) : 0);
-      LogEntry entry = new LogEntry(after.lastIndex() + 1, term, randomBatch());
+      BatchEntry entry = new BatchEntry(after.lastIndex() + 1, term, randomBatch());
       entries.add(entry);
       after.append(entry);
     }
@@ -164,13 +166,14 @@ final class LogScript implements LogListener {
   /** The owner stores a checkpoint: the log is synced to it first. */
   void checkpoint() throws IOException {
     sync();
-    storedMark = log.syncMark();
+    storedMark = log.recoveryPoint();
     checkpoint = Math.max(model.firstIndex - 1, model.lastIndex() - random.nextInt(5));
   }
 
   /** Segments leave from the begin of the log; their files are deleted now, or not yet. */
   void drop(Random choice) throws IOException {
-    long offset = model.logEnd() - choice.nextInt((int) (model.logEnd() - model.firstOffset) + 1);
+    long offset =
+        model.logEndOffset() - choice.nextInt((int) (model.logEndOffset() - model.firstOffset) + 1);
     possible.clear();
     possible.add(model.copy());
     log.prefix().closeActiveBelow(offset);
@@ -215,17 +218,17 @@ final class LogScript implements LogListener {
   }
 
   void storeMark() {
-    storedMark = log.syncMark();
+    storedMark = log.recoveryPoint();
   }
 
-  void close() throws IOException {
+  public void close() throws IOException {
     log.close();
     durable = model.lastIndex();
     log = null;
   }
 
   /** Random operation of a kind, 0..99. */
-  void step(int kind) throws IOException {
+  public void step(int kind) throws IOException {
     if (kind < 50) {
       append(1 + random.nextInt(6));
     } else if (kind < 60) {
@@ -241,7 +244,7 @@ final class LogScript implements LogListener {
     } else if (kind < 90) {
       truncate(model.lastIndex() - random.nextInt(model.items.size() + 1));
     } else if (kind < 91) {
-      reset(model.lastIndex() + 1 + random.nextInt(3), model.logEnd() + random.nextInt(3));
+      reset(model.lastIndex() + 1 + random.nextInt(3), model.logEndOffset() + random.nextInt(3));
     } else if (kind < 96) {
       reopen();
     } else {
@@ -250,7 +253,7 @@ final class LogScript implements LogListener {
   }
 
   /** The process ends, or the machine; then the log is opened again until it succeeds. */
-  void crashAndRecover(boolean power) throws IOException {
+  public void crashAndRecover(boolean power) throws IOException {
     // After a failed fsync a start cuts back to the mark, and may be killed when it has.
     boolean failed = log == null || log.failed();
     disk.kill();
@@ -285,7 +288,7 @@ final class LogScript implements LogListener {
     for (ModelLog each : states) {
       ModelLog state = each.withFront(left, log.firstIndex());
       if (state.firstIndex == log.firstIndex()
-          && state.firstOffset == log.logStart()
+          && state.firstOffset == log.logStartOffset()
           && state.lastIndex() >= log.lastIndex()
           && log.lastIndex() >= state.firstIndex - 1) {
         ModelLog candidate = state.copy();

@@ -48,7 +48,8 @@ final class ModelLog {
   ModelLog from(long index) {
     int dropped = Math.toIntExact(index - firstIndex);
     ModelLog rest =
-        new ModelLog(index, dropped < items.size() ? items.get(dropped).baseOffset : logEnd());
+        new ModelLog(
+            index, dropped < items.size() ? items.get(dropped).baseOffset : logEndOffset());
     rest.items.addAll(items.subList(dropped, items.size()));
     rest.termBefore = dropped == 0 ? termBefore : items.get(dropped - 1).term;
     return rest;
@@ -76,7 +77,7 @@ final class ModelLog {
     return firstIndex + items.size() - 1;
   }
 
-  long logEnd() {
+  long logEndOffset() {
     return items.isEmpty() ? firstOffset : items.get(items.size() - 1).nextOffset;
   }
 
@@ -84,9 +85,9 @@ final class ModelLog {
     return items.isEmpty() ? termBefore : items.get(items.size() - 1).term;
   }
 
-  void append(LogEntry entry) {
+  void append(BatchEntry entry) {
     ByteBuffer batch = entry.batch();
-    long base = logEnd();
+    long base = logEndOffset();
     long next = base + BatchHeader.lastOffsetDelta(batch, batch.position()) + 1;
     items.add(new Item(entry.index(), entry.term(), stored(batch, base, entry.term()), base, next));
   }
@@ -101,8 +102,8 @@ final class ModelLog {
   void check(PartitionLog log, Random random) throws IOException {
     assertThat(log.firstIndex()).as("first index").isEqualTo(firstIndex);
     assertThat(log.lastIndex()).as("last index").isEqualTo(lastIndex());
-    assertThat(log.logStart()).as("log start").isEqualTo(firstOffset);
-    assertThat(log.logEnd()).as("log end").isEqualTo(logEnd());
+    assertThat(log.logStartOffset()).as("log start").isEqualTo(firstOffset);
+    assertThat(log.logEndOffset()).as("log end").isEqualTo(logEndOffset());
     assertThat(log.read(firstIndex - 1)).isNull();
     assertThat(log.read(lastIndex() + 1)).isNull();
     assertThat(log.termAt(firstIndex - 1)).isZero();
@@ -119,7 +120,7 @@ final class ModelLog {
       checkTimestamp(log, BatchHeader.maxTimestamp(item.stored, 0) + random.nextInt(3) - 1);
     }
     for (int i = 0; i < 12; i++) {
-      long offset = firstOffset + random.nextInt((int) (logEnd() - firstOffset) + 2);
+      long offset = firstOffset + random.nextInt((int) (logEndOffset() - firstOffset) + 2);
       long end = boundary(random);
       checkSlice(log, offset, end, random.nextBoolean() ? 1 + random.nextInt(3000) : 1 << 20);
     }
@@ -128,7 +129,7 @@ final class ModelLog {
 
   private long boundary(Random random) {
     return random.nextInt(4) == 0 || items.isEmpty()
-        ? logEnd()
+        ? logEndOffset()
         : items.get(random.nextInt(items.size())).nextOffset;
   }
 
@@ -138,7 +139,7 @@ final class ModelLog {
             .filter(item -> item.term > term)
             .findFirst()
             .map(Item::baseOffset)
-            .orElse(logEnd());
+            .orElse(logEndOffset());
     assertThat(log.endOffsetOfTerm(term)).as("end of term %d", term).isEqualTo(expected);
   }
 
@@ -151,7 +152,7 @@ final class ModelLog {
             .filter(i -> !i.isControl() && BatchHeader.maxTimestamp(i.stored, 0) >= timestamp)
             .findFirst()
             .orElse(null);
-    OffsetAndTimestamp found = log.offsetForTimestamp(timestamp, firstOffset, logEnd());
+    OffsetAndTimestamp found = log.offsetForTimestamp(timestamp, firstOffset, logEndOffset());
     if (expected == null) {
       assertThat(found).as("time %d", timestamp).isNull();
     } else {

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.LocalDisk;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.ByteBuffer;
@@ -40,7 +41,7 @@ public final class PartitionLogBenchmark {
       LogConfig config = new LogConfig(fsync, 0, 256L << 20);
       try (PartitionLog log =
           PartitionLog.open(
-              new DirectDisk(),
+              new LocalDisk(),
               directory,
               LogScript.IDENTITY,
               config,
@@ -49,9 +50,9 @@ public final class PartitionLogBenchmark {
         long start = System.nanoTime();
         long cpuStart = cpuNanos();
         for (int done = 0; done < count; done += group) {
-          List<LogEntry> entries = new ArrayList<>(group);
+          List<BatchEntry> entries = new ArrayList<>(group);
           for (int i = 0; i < group; i++) {
-            entries.add(new LogEntry(done + i + 1L, 1, batch));
+            entries.add(new BatchEntry(done + i + 1L, 1, batch));
           }
           log.append(entries);
         }
@@ -65,8 +66,8 @@ public final class PartitionLogBenchmark {
         double readSeconds = (System.nanoTime() - readStart) / 1e9;
         long sliceStart = System.nanoTime();
         int slices = 0;
-        for (long offset = 0; offset < log.logEnd() && slices < 20_000; slices++) {
-          FetchSlice slice = log.slice(offset, log.logEnd(), 1 << 20);
+        for (long offset = 0; offset < log.logEndOffset() && slices < 20_000; slices++) {
+          FetchSlice slice = log.slice(offset, log.logEndOffset(), 1 << 20);
           offset = slice.nextOffset();
           slice.release();
         }

@@ -2,6 +2,7 @@ package io.millrace.broker.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
@@ -78,7 +79,7 @@ class PartitionLogConcurrencyTest {
   void readersSeeWholeEntriesOrNothing() throws Exception {
     log =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             directory,
             LogScript.IDENTITY,
             new LogConfig(FsyncPolicy.INTERVAL, 10, 64 * 1024),
@@ -116,7 +117,7 @@ class PartitionLogConcurrencyTest {
     log.close();
     try (PartitionLog again =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             directory,
             LogScript.IDENTITY,
             new LogConfig(FsyncPolicy.INTERVAL, 10, 64 * 1024),
@@ -135,12 +136,12 @@ class PartitionLogConcurrencyTest {
       log.truncateSuffix(log.lastIndex() - random.nextInt(uncommitted + 1));
       term[0]++;
     }
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     for (int i = random.nextInt(40); i >= 0; i--) {
       long index = log.lastIndex() + 1 + entries.size();
       boolean control = random.nextInt(3) == 0;
       int size = 30 + random.nextInt(random.nextInt(20) == 0 ? 20_000 : 300);
-      entries.add(new LogEntry(index, term[0], batch(index, term[0], control, size)));
+      entries.add(new BatchEntry(index, term[0], batch(index, term[0], control, size)));
     }
     log.append(entries);
     if (random.nextInt(3) == 0) {

@@ -5,6 +5,9 @@ import static io.millrace.broker.log.TestBatches.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.batch.BatchHeader;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -33,8 +36,8 @@ class PartitionLogFailureTest {
         }
 
         @Override
-        public void lowerDurableMark(SyncMark mark) throws IOException {
-          markWhenLowered = log == null ? null : log.syncMark();
+        public void lowerRecoveryPoint(RecoveryPoint mark) throws IOException {
+          markWhenLowered = log == null ? null : log.recoveryPoint();
           if (marksCannotBeStored) {
             throw new IOException("no room");
           }
@@ -42,7 +45,7 @@ class PartitionLogFailureTest {
       };
 
   private PartitionLog log;
-  private SyncMark markWhenLowered;
+  private RecoveryPoint markWhenLowered;
   private boolean marksCannotBeStored;
 
   private PartitionLog open(FsyncPolicy fsync, boolean bootChanged) throws IOException {
@@ -55,12 +58,12 @@ class PartitionLogFailureTest {
         listener);
   }
 
-  private static LogEntry entry(long index) {
-    return new LogEntry(index, 1, records(1, 300, index, index));
+  private static BatchEntry entry(long index) {
+    return new BatchEntry(index, 1, records(1, 300, index, index));
   }
 
-  private static List<LogEntry> entries(long from, int count) {
-    List<LogEntry> entries = new ArrayList<>();
+  private static List<BatchEntry> entries(long from, int count) {
+    List<BatchEntry> entries = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       entries.add(entry(from + i));
     }
@@ -71,7 +74,7 @@ class PartitionLogFailureTest {
   void failedFsyncEndsWritingForGoodAndIsNotRepeated() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 3));
-    SyncMark mark = log.syncMark();
+    RecoveryPoint mark = log.recoveryPoint();
     disk.failSync(1);
     assertThatThrownBy(() -> log.append(entries(4, 2)))
         .isInstanceOf(LogFailedException.class)
@@ -86,9 +89,9 @@ class PartitionLogFailureTest {
     assertThat(disk.syncs()).as("no fsync after the failed one").isEqualTo(syncs);
     assertThat(disk.writes()).as("no write after the failed fsync").isEqualTo(writes);
     assertThat(failures).hasSize(1);
-    assertThat(log.syncMark()).isEqualTo(mark);
+    assertThat(log.recoveryPoint()).isEqualTo(mark);
     assertThat(log.failed()).isTrue();
-    assertThat(log.writtenInDoubt()).isTrue();
+    assertThat(log.durabilityUnknown()).isTrue();
 
     disk.powerLoss();
     try (PartitionLog again = open(FsyncPolicy.ALWAYS, true)) {
@@ -121,14 +124,14 @@ class PartitionLogFailureTest {
         .hasMessageContaining("No space left");
     assertThat(log.lastIndex()).isEqualTo(10);
     assertThat(log.failed()).isTrue();
-    assertThat(log.writtenInDoubt()).as("what was written before").isFalse();
+    assertThat(log.durabilityUnknown()).as("what was written before").isFalse();
     log.close();
 
     disk.capacity(Long.MAX_VALUE);
     try (PartitionLog again = open(FsyncPolicy.ALWAYS, false)) {
       assertThat(again.lastIndex()).isEqualTo(13);
-      assertThat(again.recovery().bytesCut()).isEqualTo(100);
-      assertThat(again.recovery().firstIndexCut()).isEqualTo(14);
+      assertThat(again.recovery().truncatedBytes()).isEqualTo(100);
+      assertThat(again.recovery().firstTruncatedIndex()).isEqualTo(14);
       again.append(entries(14, 1));
     }
   }
@@ -136,34 +139,34 @@ class PartitionLogFailureTest {
   @Test
   void refusesWhatMustNotBeAppendedAndWritesNothing() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
-    log.append(List.of(new LogEntry(1, 5, records(1, 100, 0, 0))));
+    log.append(List.of(new BatchEntry(1, 5, records(1, 100, 0, 0))));
     long writes = disk.writes();
     ByteBuffer good = records(1, 100, 0, 0);
-    assertThatThrownBy(() -> log.append(List.of(new LogEntry(3, 5, good))))
+    assertThatThrownBy(() -> log.append(List.of(new BatchEntry(3, 5, good))))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("entry 3 where entry 2 is next");
     assertThatThrownBy(
-            () -> log.append(List.of(new LogEntry(2, 5, good), new LogEntry(2, 5, good))))
+            () -> log.append(List.of(new BatchEntry(2, 5, good), new BatchEntry(2, 5, good))))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("entry 2 where entry 3 is next");
     for (long term : new long[] {4, 0, -1, 1L << 31}) {
-      assertThatThrownBy(() -> log.append(List.of(new LogEntry(2, term, good))))
+      assertThatThrownBy(() -> log.append(List.of(new BatchEntry(2, term, good))))
           .isInstanceOf(IllegalStateException.class)
           .hasMessageContaining("has term " + term + ", must be from 5 to 2147483647");
     }
     ByteBuffer shortened = good.duplicate().limit(99);
     ByteBuffer oldMagic = records(1, 100, 0, 0).put(BatchHeader.MAGIC_OFFSET, (byte) 1);
     ByteBuffer noRecords = records(1, 100, 0, 0).putInt(BatchHeader.RECORD_COUNT_OFFSET, 0);
-    ByteBuffer head = new SegmentHead(LogScript.IDENTITY, new SegmentName(0, 1), 0).encode();
+    ByteBuffer head = new SegmentHeader(LogScript.IDENTITY, new SegmentName(0, 1), 0).encode();
     for (ByteBuffer bad : List.of(shortened, oldMagic, noRecords, head, ByteBuffer.allocate(3))) {
-      assertThatThrownBy(() -> log.append(List.of(new LogEntry(2, 5, bad))))
+      assertThatThrownBy(() -> log.append(List.of(new BatchEntry(2, 5, bad))))
           .isInstanceOf(IllegalArgumentException.class)
           .hasMessageContaining("entry 2 is no batch");
     }
     assertThatThrownBy(() -> log.truncateSuffix(-1)).isInstanceOf(IllegalArgumentException.class);
     assertThat(disk.writes()).isEqualTo(writes);
     assertThat(log.failed()).isFalse();
-    log.append(List.of(new LogEntry(2, Integer.MAX_VALUE, good)));
+    log.append(List.of(new BatchEntry(2, Integer.MAX_VALUE, good)));
     assertThat(log.termAt(2)).isEqualTo(Integer.MAX_VALUE);
   }
 
@@ -174,7 +177,7 @@ class PartitionLogFailureTest {
     ByteBuffer batch = records(2, 300, 1, 1);
     System.arraycopy(batch.array(), 0, frame, 100, 300);
     ByteBuffer inside = ByteBuffer.wrap(frame.clone(), 100, 300).asReadOnlyBuffer();
-    log.append(List.of(new LogEntry(1, 1, records(1, 100, 1, 1)), new LogEntry(2, 7, inside)));
+    log.append(List.of(new BatchEntry(1, 1, records(1, 100, 1, 1)), new BatchEntry(2, 7, inside)));
     assertThat(inside.position()).isEqualTo(100);
     assertThat(inside.limit()).isEqualTo(400);
     assertThat(inside).isEqualTo(batch);
@@ -187,9 +190,9 @@ class PartitionLogFailureTest {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     long syncs = disk.syncs();
     long writes = disk.writes();
-    List<LogEntry> small = new ArrayList<>();
+    List<BatchEntry> small = new ArrayList<>();
     for (int i = 1; i <= 70; i++) {
-      small.add(new LogEntry(i, 1, records(1, 100, i, i)));
+      small.add(new BatchEntry(i, 1, records(1, 100, i, i)));
     }
     log.append(small);
     assertThat(disk.syncs() - syncs).isEqualTo(1);
@@ -206,10 +209,10 @@ class PartitionLogFailureTest {
       log.append(entries(from, 10));
       assertThat(disk.syncs()).isEqualTo(syncs);
       assertThat(log.dirty()).isTrue();
-      assertThat(log.syncMark().index()).isEqualTo(from - 1);
+      assertThat(log.recoveryPoint().index()).isEqualTo(from - 1);
       CompletableFuture.runAsync(() -> syncUnchecked(log)).get(10, TimeUnit.SECONDS);
       assertThat(log.dirty()).isFalse();
-      assertThat(log.syncMark().index()).isEqualTo(from + 9);
+      assertThat(log.recoveryPoint().index()).isEqualTo(from + 9);
       assertThat(disk.syncs()).isEqualTo(syncs + 1);
       log.sync();
       assertThat(disk.syncs()).as("nothing to do").isEqualTo(syncs + 1);
@@ -227,8 +230,8 @@ class PartitionLogFailureTest {
     log.truncateSuffix(5);
     assertThat(disk.syncs()).isGreaterThan(syncs);
     assertThat(log.dirty()).isFalse();
-    assertThat(log.syncMark().index()).isEqualTo(5);
-    assertThat(log.syncMark().position()).isPositive();
+    assertThat(log.recoveryPoint().index()).isEqualTo(5);
+    assertThat(log.recoveryPoint().position()).isPositive();
     disk.kill();
     disk.powerLoss();
     try (PartitionLog again = open(FsyncPolicy.OS, true)) {
@@ -243,11 +246,11 @@ class PartitionLogFailureTest {
     log.truncateSuffix(8);
     assertThat(markWhenLowered.index()).isEqualTo(8);
 
-    SyncMark mark = log.syncMark();
+    RecoveryPoint mark = log.recoveryPoint();
     marksCannotBeStored = true;
     assertThatThrownBy(() -> log.truncateSuffix(5)).isInstanceOf(LogFailedException.class);
     assertThat(markWhenLowered.index()).isEqualTo(5);
-    assertThat(log.syncMark()).isEqualTo(mark);
+    assertThat(log.recoveryPoint()).isEqualTo(mark);
   }
 
   private static void syncUnchecked(PartitionLog log) {
@@ -282,8 +285,8 @@ class PartitionLogFailureTest {
             });
     await(inSync);
     assertThat(log.lastIndex()).isEqualTo(10);
-    assertThat(log.logEnd()).isEqualTo(10);
-    assertThat(log.syncMark().index()).isEqualTo(5);
+    assertThat(log.logEndOffset()).isEqualTo(10);
+    assertThat(log.recoveryPoint().index()).isEqualTo(5);
     assertThat(log.read(10)).isNotNull();
     assertThat(log.termAt(10)).isEqualTo(1);
     FetchSlice slice = log.slice(0, 10, 1 << 20);
@@ -293,7 +296,7 @@ class PartitionLogFailureTest {
     assertThat(append.isDone()).isFalse();
     goOn.countDown();
     append.get(10, TimeUnit.SECONDS);
-    assertThat(log.syncMark().index()).isEqualTo(10);
+    assertThat(log.recoveryPoint().index()).isEqualTo(10);
     assertThat(waits.get()).isEqualTo(1);
   }
 
@@ -313,16 +316,16 @@ class PartitionLogFailureTest {
     log.reset(100, 50);
     assertThat(log.firstIndex()).isEqualTo(100);
     assertThat(log.lastIndex()).isEqualTo(99);
-    assertThat(log.logStart()).isEqualTo(50);
-    assertThat(log.logEnd()).isEqualTo(50);
+    assertThat(log.logStartOffset()).isEqualTo(50);
+    assertThat(log.logEndOffset()).isEqualTo(50);
     assertThat(log.termAt(99)).isZero();
     assertThat(log.read(5)).isNull();
     assertThat(TestBatches.bytesOf(lent).remaining()).isEqualTo(1500);
     lent.release();
     assertThatThrownBy(lent::release).isInstanceOf(IllegalStateException.class);
-    log.append(List.of(new LogEntry(100, 3, control(5, 5)), entry3(101)));
+    log.append(List.of(new BatchEntry(100, 3, control(5, 5)), entry3(101)));
     log.reset(1);
-    assertThat(log.logEnd()).isZero();
+    assertThat(log.logEndOffset()).isZero();
     log.append(entries(1, 1));
     log.close();
     Path aside1 = LogScript.DIRECTORY.resolve("aside-1");
@@ -334,8 +337,8 @@ class PartitionLogFailureTest {
     }
   }
 
-  private static LogEntry entry3(long index) {
-    return new LogEntry(index, 3, records(1, 300, index, index));
+  private static BatchEntry entry3(long index) {
+    return new BatchEntry(index, 3, records(1, 300, index, index));
   }
 
   @Test

@@ -2,6 +2,7 @@ package io.millrace.broker.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.log.segment.EpochTable;
 import java.io.IOException;
 import java.util.List;
 import net.jqwik.api.ForAll;
@@ -41,7 +42,7 @@ class PartitionLogProperties {
         script.step(kind);
       }
       assertThat(script.log.lastIndex()).isEqualTo(script.model.lastIndex());
-      assertThat(script.log.logEnd()).isEqualTo(script.model.logEnd());
+      assertThat(script.log.logEndOffset()).isEqualTo(script.model.logEndOffset());
     }
     script.model.check(script.log, script.random);
     script.reopen();

@@ -5,9 +5,14 @@ import static io.millrace.broker.log.TestBatches.records;
 import static io.millrace.broker.log.TestBatches.time;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentMetadata;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -45,14 +50,14 @@ class PartitionLogReadTest {
               new LogConfig(FsyncPolicy.OS, 0, segmentBytes),
               RecoveryHint.NONE,
               LogListener.NONE);
-      log.append(List.of(new LogEntry(1, 1, records(1, 500, 1, 1))));
-      List<LogEntry> commits = new ArrayList<>();
+      log.append(List.of(new BatchEntry(1, 1, records(1, 500, 1, 1))));
+      List<BatchEntry> commits = new ArrayList<>();
       for (int i = 0; i < RUN; i++) {
-        commits.add(new LogEntry(2 + i, 1, control(50, i)));
+        commits.add(new BatchEntry(2 + i, 1, control(50, i)));
       }
       log.append(commits);
-      assertThat(log.slice(1, log.logEnd(), 1 << 20).isEmpty()).as("no record yet").isTrue();
-      log.append(List.of(new LogEntry(2 + RUN, 1, records(2, 700, 1, 1))));
+      assertThat(log.slice(1, log.logEndOffset(), 1 << 20).isEmpty()).as("no record yet").isTrue();
+      log.append(List.of(new BatchEntry(2 + RUN, 1, records(2, 700, 1, 1))));
 
       long reads = mine.reads();
       FetchSlice slice = log.slice(0, 3, 1 << 20);
@@ -81,15 +86,15 @@ class PartitionLogReadTest {
   @Test
   void fetchLoopOverAlternatingBatchesGetsEveryRecordOnceAndNoControlBatch() throws IOException {
     PartitionLog log = open(50_000, LogListener.NONE);
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     for (int i = 1; i <= 3000; i++) {
-      entries.add(new LogEntry(i, 1, i % 2 == 0 ? control(30, i) : records(1, 100, i, i)));
+      entries.add(new BatchEntry(i, 1, i % 2 == 0 ? control(30, i) : records(1, 100, i, i)));
     }
     log.append(entries);
     long position = 0;
     int fetches = 0;
-    while (position < log.logEnd()) {
-      FetchSlice slice = log.slice(position, log.logEnd(), 1 << 20);
+    while (position < log.logEndOffset()) {
+      FetchSlice slice = log.slice(position, log.logEndOffset(), 1 << 20);
       assertThat(slice.regions().size()).isLessThanOrEqualTo(64);
       ByteBuffer bytes = TestBatches.bytesOf(slice);
       for (int at = 0; at < bytes.limit(); at += 100) {
@@ -115,20 +120,21 @@ class PartitionLogReadTest {
         long timestamp = 1000 + batch * 100 + i * 10;
         writer.tryAppend(timestamp, null, ("value " + i).getBytes(), List.of());
       }
-      log.append(List.of(new LogEntry(++index, 1, writer.build(-1, (short) -1, -1))));
-      log.append(List.of(new LogEntry(++index, 1, control(20, batch))));
+      log.append(List.of(new BatchEntry(++index, 1, writer.build(-1, (short) -1, -1))));
+      log.append(List.of(new BatchEntry(++index, 1, control(20, batch))));
     }
     for (int batch = 0; batch < 50; batch++) {
       for (int i = 0; i < 10; i++) {
         long timestamp = 1000 + batch * 100 + i * 10;
         OffsetAndTimestamp expected = new OffsetAndTimestamp(batch * 10L + i, timestamp);
-        assertThat(log.offsetForTimestamp(timestamp, 0, log.logEnd())).isEqualTo(expected);
-        assertThat(log.offsetForTimestamp(timestamp - 9, 0, log.logEnd())).isEqualTo(expected);
+        assertThat(log.offsetForTimestamp(timestamp, 0, log.logEndOffset())).isEqualTo(expected);
+        assertThat(log.offsetForTimestamp(timestamp - 9, 0, log.logEndOffset()))
+            .isEqualTo(expected);
       }
     }
-    assertThat(log.offsetForTimestamp(0, 0, log.logEnd()))
+    assertThat(log.offsetForTimestamp(0, 0, log.logEndOffset()))
         .isEqualTo(new OffsetAndTimestamp(0, 1000));
-    assertThat(log.offsetForTimestamp(5991, 0, log.logEnd())).isNull();
+    assertThat(log.offsetForTimestamp(5991, 0, log.logEndOffset())).isNull();
     assertThat(log.offsetForTimestamp(1500, 0, 50)).isNull();
     assertThat(log.offsetForTimestamp(1500, 0, 60)).isEqualTo(new OffsetAndTimestamp(50, 1500));
   }
@@ -141,7 +147,7 @@ class PartitionLogReadTest {
           public void failed(String reason, Throwable cause) {}
 
           @Override
-          public void lowerDurableMark(SyncMark mark) {}
+          public void lowerRecoveryPoint(RecoveryPoint mark) {}
 
           @Override
           public long logTimeOf(ByteBuffer timeBatch) {
@@ -151,31 +157,32 @@ class PartitionLogReadTest {
     PartitionLog log = open(2000, times);
     log.append(
         List.of(
-            new LogEntry(1, 3, time(1000)),
-            new LogEntry(2, 3, records(4, 600, 77, 1)),
-            new LogEntry(3, 5, time(2000)),
-            new LogEntry(4, 5, records(2, 500, 33, 1)),
-            new LogEntry(5, 6, control(1, 1)),
-            new LogEntry(6, 6, records(1, 900, 50, 1)),
-            new LogEntry(7, 6, time(2500))));
+            new BatchEntry(1, 3, time(1000)),
+            new BatchEntry(2, 3, records(4, 600, 77, 1)),
+            new BatchEntry(3, 5, time(2000)),
+            new BatchEntry(4, 5, records(2, 500, 33, 1)),
+            new BatchEntry(5, 6, control(1, 1)),
+            new BatchEntry(6, 6, records(1, 900, 50, 1)),
+            new BatchEntry(7, 6, time(2500))));
     assertThat(log.segmentCount()).isEqualTo(2);
     log.close();
     try (DiskFile file = disk.open(new SegmentName(0, 1).log(LogScript.DIRECTORY), false)) {
-      SegmentFoot foot = SegmentFoot.find(file, file.size()).foot();
-      assertThat(foot.lastIndex()).isEqualTo(5);
-      assertThat(foot.nextOffset()).isEqualTo(6);
-      assertThat(foot.maxTimestamp()).isEqualTo(77);
-      assertThat(foot.firstLogTime()).isEqualTo(1000);
-      assertThat(foot.lastLogTime()).isEqualTo(2000);
-      assertThat(foot.recordBytes()).isEqualTo(1100);
-      assertThat(foot.epochs().toString())
+      SegmentFooter footer = SegmentFooter.find(file, file.size()).footer();
+      assertThat(footer.lastIndex()).isEqualTo(5);
+      assertThat(footer.nextOffset()).isEqualTo(6);
+      assertThat(footer.maxTimestamp()).isEqualTo(77);
+      assertThat(footer.firstLogTime()).isEqualTo(1000);
+      assertThat(footer.lastLogTime()).isEqualTo(2000);
+      assertThat(footer.recordBytes()).isEqualTo(1100);
+      assertThat(footer.epochs().toString())
           .isEqualTo(
               "[term 3 from index 1 offset 0, term 5 from index 3 offset 4, "
                   + "term 6 from index 5 offset 6]");
     }
-    FoundSegment second =
-        FoundSegment.inspect(disk, LogScript.DIRECTORY, new SegmentName(6, 6), LogScript.IDENTITY);
-    assertThat(second.head().logTime()).isEqualTo(2000);
+    SegmentMetadata second =
+        SegmentMetadata.inspect(
+            disk, LogScript.DIRECTORY, new SegmentName(6, 6), LogScript.IDENTITY);
+    assertThat(second.header().logTime()).isEqualTo(2000);
   }
 
   @Test
@@ -218,10 +225,10 @@ class PartitionLogReadTest {
     PartitionLog log = open(1 << 20, LogListener.NONE);
     log.append(
         List.of(
-            new LogEntry(1, 2, records(5, 100, 0, 0)),
-            new LogEntry(2, 4, control(1, 1)),
-            new LogEntry(3, 4, records(3, 100, 0, 0)),
-            new LogEntry(4, 7, records(1, 100, 0, 0))));
+            new BatchEntry(1, 2, records(5, 100, 0, 0)),
+            new BatchEntry(2, 4, control(1, 1)),
+            new BatchEntry(3, 4, records(3, 100, 0, 0)),
+            new BatchEntry(4, 7, records(1, 100, 0, 0))));
     assertThat(log.endOffsetOfTerm(1)).isEqualTo(0);
     assertThat(log.endOffsetOfTerm(2)).isEqualTo(5);
     assertThat(log.endOffsetOfTerm(3)).isEqualTo(5);

@@ -6,6 +6,9 @@ import static io.millrace.broker.log.TestBatches.records;
 import static io.millrace.broker.log.TestBatches.stored;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.log.segment.LogIdentity;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -21,7 +24,7 @@ class PartitionLogTest {
   private static final LogIdentity IDENTITY = new LogIdentity("c1", new UUID(1, 2), 3);
   private static final LogConfig SMALL = new LogConfig(FsyncPolicy.ALWAYS, 0, 4096);
 
-  private final Disk disk = new DirectDisk();
+  private final Disk disk = new LocalDisk();
 
   @TempDir Path directory;
 
@@ -31,11 +34,11 @@ class PartitionLogTest {
 
   @Test
   void writesReadsAndReopens() throws IOException {
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     long index = 0;
     for (int i = 0; i < 100; i++) {
       entries.add(
-          new LogEntry(
+          new BatchEntry(
               ++index, 1 + i / 30, i % 3 == 0 ? control(40, i) : records(3, 200 + i, i, i)));
     }
     for (int round = 0; round < 2; round++) {
@@ -49,13 +52,13 @@ class PartitionLogTest {
         assertThat(log.lastIndex()).isEqualTo(100);
         assertThat(log.segmentCount()).isGreaterThan(3);
         long offset = 0;
-        for (LogEntry entry : entries) {
+        for (BatchEntry entry : entries) {
           assertThat(log.read(entry.index()))
               .isEqualTo(stored(entry.batch(), offset, entry.term()));
           assertThat(log.termAt(entry.index())).isEqualTo(entry.term());
           boolean isControl = (entry.index() - 1) % 3 == 0;
           if (!isControl) {
-            FetchSlice slice = log.slice(offset + 1, log.logEnd(), 1);
+            FetchSlice slice = log.slice(offset + 1, log.logEndOffset(), 1);
             assertThat(slice.baseOffset()).isEqualTo(offset);
             assertThat(slice.nextOffset()).isEqualTo(offset + 3);
             assertThat(slice.lastTerm()).isEqualTo((int) entry.term());
@@ -65,7 +68,7 @@ class PartitionLogTest {
           }
           assertThat(log.endOffsetAt(entry.index())).isEqualTo(offset);
         }
-        assertThat(log.logEnd()).isEqualTo(offset);
+        assertThat(log.logEndOffset()).isEqualTo(offset);
         List<Long> controls = new ArrayList<>();
         log.forEachControl(1, (i, term, batch) -> controls.add(i));
         assertThat(controls).hasSize(34).startsWith(1L, 4L).endsWith(100L);
@@ -76,7 +79,7 @@ class PartitionLogTest {
       assertThat(log.lastIndex()).isEqualTo(40);
       assertThat(log.read(41)).isNull();
       assertThat(log.read(40)).isNotNull();
-      log.append(List.of(new LogEntry(41, 9, records(1, 100, 5, 5))));
+      log.append(List.of(new BatchEntry(41, 9, records(1, 100, 5, 5))));
       assertThat(log.termAt(41)).isEqualTo(9);
     }
     try (PartitionLog log = open()) {

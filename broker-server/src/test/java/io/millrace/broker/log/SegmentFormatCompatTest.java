@@ -2,10 +2,19 @@ package io.millrace.broker.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.RecoveryPointSlot;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -36,29 +45,29 @@ class SegmentFormatCompatTest {
   void segmentHeadOfVersion1() throws Exception {
     LogIdentity identity =
         new LogIdentity("cluster", new UUID(0x0102030405060708L, 0x090a0b0c0d0e0f10L), 5);
-    SegmentHead head = new SegmentHead(identity, new SegmentName(258, 772), 1234567890123L);
+    SegmentHeader head = new SegmentHeader(identity, new SegmentName(258, 772), 1234567890123L);
     assertThat(hex(head.encode()))
         .isEqualTo(
             "000000000000010200000076ffffffff02839b8af70020ffffffffffffffffffffffffffffffffff"
                 + "ffffffffffffffffffffffffffffffffff00000000860100000008000003e9720001000000000005"
                 + "0102030405060708090a0b0c0d0e0f10000000000000030400000000000001020000011f71fb04cb"
                 + "0007636c757374657200");
-    assertThat(SegmentHead.decode(head.encode())).isEqualTo(head);
+    assertThat(SegmentHeader.decode(head.encode())).isEqualTo(head);
   }
 
   @Test
   void segmentFootOfVersion1() throws Exception {
     EpochTable epochs = EpochTable.EMPTY.with(3, 772, 258).with(9, 800, 270);
-    SegmentFoot foot =
-        new SegmentFoot(1000, 515, 1234567890123L, 111, 222, 333, 0x01020304, epochs);
-    assertThat(hex(foot.encode()))
+    SegmentFooter footer =
+        new SegmentFooter(1000, 515, 1234567890123L, 111, 222, 333, 0x01020304, epochs);
+    assertThat(hex(footer.encode()))
         .isEqualTo(
             "0000000000000203000000b2ffffffff027076ac2f0020ffffffffffffffffffffffffffffffffff"
                 + "ffffffffffffffffffffffffffffffffff00000000fe0100000008000003eae80100010000010203"
                 + "0400000000000003e800000000000002030000011f71fb04cb000000000000006f00000000000000"
                 + "de000000000000014d00000002000000000000000300000000000003040000000000000102000000"
                 + "00000000090000000000000320000000000000010e000000be4d52465400");
-    assertThat(SegmentFoot.decode(foot.encode())).isEqualTo(foot);
+    assertThat(SegmentFooter.decode(footer.encode())).isEqualTo(footer);
   }
 
   @Test
@@ -72,27 +81,27 @@ class SegmentFormatCompatTest {
                 + "00000006000000070000000800000009020000000ff7c5d3");
     assertThat(IndexEntry.isIntact(bytes, 0)).isTrue();
     assertThat(IndexEntry.read(bytes, 0)).isEqualTo(entry);
-    IndexMark mark = new IndexMark(1, 2, 3, 4, true);
+    RecoveryPointSlot mark = new RecoveryPointSlot(1, 2, 3, 4, true);
     assertThat(hex(mark.encode()))
         .isEqualTo("000000000000000100000000000000020000000000000003000000040000000110ed7413");
-    assertThat(IndexMark.decode(mark.encode(), 0)).isEqualTo(mark);
+    assertThat(RecoveryPointSlot.decode(mark.encode(), 0)).isEqualTo(mark);
   }
 
   /** The chain of the footer, computed from the bytes of the file alone. */
   @Test
   void crcChainCoversTheHeadersAsStored() throws IOException {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, 1024);
-    DirectDisk disk = new DirectDisk();
+    LocalDisk disk = new LocalDisk();
     PartitionLog log =
         PartitionLog.open(
             disk, directory, LogScript.IDENTITY, config, RecoveryHint.NONE, LogListener.NONE);
     for (int i = 1; i <= 5; i++) {
       ByteBuffer batch = i == 2 ? TestBatches.control(9, i) : TestBatches.records(2, 300, i, i);
-      log.append(List.of(new LogEntry(i, i, batch)));
+      log.append(List.of(new BatchEntry(i, i, batch)));
     }
     log.close();
     try (DiskFile file = disk.open(new SegmentName(0, 1).log(directory), false)) {
-      SegmentFoot.At end = SegmentFoot.find(file, file.size());
+      SegmentFooter.At end = SegmentFooter.find(file, file.size());
       ByteBuffer all = ByteBuffer.allocate(end.position());
       file.readFully(all, 0);
       int chain = 0;
@@ -101,8 +110,8 @@ class SegmentFormatCompatTest {
         chain = Crc32c.of(part, 0, 65);
         at += (int) BatchHeader.sizeInBytes(all, at);
       }
-      assertThat(end.foot().chain()).isEqualTo(chain);
-      assertThat(end.foot().lastIndex()).isEqualTo(3);
+      assertThat(end.footer().chain()).isEqualTo(chain);
+      assertThat(end.footer().lastIndex()).isEqualTo(3);
     }
   }
 
@@ -113,7 +122,7 @@ class SegmentFormatCompatTest {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, 20_000);
     try (PartitionLog log =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             directory,
             LogScript.IDENTITY,
             config,
@@ -131,13 +140,13 @@ class SegmentFormatCompatTest {
           }
           batch = writer.build(-1, (short) -1, -1);
         }
-        log.append(List.of(new LogEntry(i + 1, 1 + i / 50, batch)));
+        log.append(List.of(new BatchEntry(i + 1, 1 + i / 50, batch)));
       }
       assertThat(log.segmentCount()).isGreaterThan(1);
     }
     List<String> read = new ArrayList<>();
     int footers = 0;
-    for (Path file : new DirectDisk().list(directory)) {
+    for (Path file : new LocalDisk().list(directory)) {
       if (!SegmentName.isLog(file)) {
         continue;
       }
@@ -147,7 +156,7 @@ class SegmentFormatCompatTest {
           if (batch.isControlBatch()) {
             assertThat(batch.lastOffset()).isEqualTo(batch.baseOffset() - 1);
             assertThat(batch.iterator().hasNext()).isFalse();
-            footers += batch.partitionLeaderEpoch() == SegmentHead.NO_TERM ? 1 : 0;
+            footers += batch.partitionLeaderEpoch() == SegmentHeader.NO_TERM ? 1 : 0;
             continue;
           }
           assertThat(batch.partitionLeaderEpoch()).isBetween(1, 4);
@@ -175,7 +184,7 @@ class SegmentFormatCompatTest {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, 20_000);
     try (PartitionLog log =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             directory,
             LogScript.IDENTITY,
             config,
@@ -184,8 +193,8 @@ class SegmentFormatCompatTest {
       BatchWriter writer = new BatchWriter(Compression.ZSTD, 10_000);
       writer.tryAppend(5, key(1), key(2), List.of());
       writer.tryAppend(6, key(1), key(3), List.of());
-      log.append(List.of(new LogEntry(1, 1, TestBatches.control(1, 1))));
-      log.append(List.of(new LogEntry(2, 1, writer.build(7, (short) 1, 0))));
+      log.append(List.of(new BatchEntry(1, 1, TestBatches.control(1, 1))));
+      log.append(List.of(new BatchEntry(2, 1, writer.build(7, (short) 1, 0))));
       var records = BatchReader.records(log.read(2), 1 << 20);
       assertThat(records).extracting(r -> r.offset()).containsExactly(0L, 1L);
       assertThat(records.get(1).value()).isEqualTo(key(3));

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.FileRange;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
@@ -66,7 +67,7 @@ public final class TestBatches {
   /** All bytes of a slice. */
   public static ByteBuffer bytesOf(FetchSlice slice) throws java.io.IOException {
     ByteBuffer all = ByteBuffer.allocate(slice.bytes());
-    for (FileRegion region : slice.regions()) {
+    for (FileRange region : slice.regions()) {
       ByteBuffer part = ByteBuffer.allocate(region.length());
       if (!region.file().readFully(part, region.position())) {
         throw new java.io.IOException("the file ends inside " + region);

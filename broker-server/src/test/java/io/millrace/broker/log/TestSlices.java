@@ -1,5 +1,9 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.FileCache;
+import io.millrace.broker.io.FileRange;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -11,21 +15,21 @@ public final class TestSlices {
 
   /** An open file with its count of users. */
   public static final class OpenFile {
-    private final FileHandles handles;
-    private final FileHandles.Handle handle;
+    private final FileCache handles;
+    private final FileCache.Handle handle;
 
     public OpenFile(Disk disk, Path path) {
-      handles = new FileHandles(disk, 0);
+      handles = new FileCache(disk, 0);
       handle = handles.of(path);
     }
 
     /** One slice of these ranges (position, length, position, length...). */
     public FetchSlice slice(int... ranges) throws IOException {
       DiskFile file = handle.acquire();
-      List<FileRegion> regions = new java.util.ArrayList<>();
+      List<FileRange> regions = new java.util.ArrayList<>();
       int bytes = 0;
       for (int i = 0; i < ranges.length; i += 2) {
-        regions.add(new FileRegion(file, ranges[i], ranges[i + 1]));
+        regions.add(new FileRange(file, ranges[i], ranges[i + 1]));
         bytes += ranges[i + 1];
       }
       return new FetchSlice(regions, List.of(handle), bytes, 0, 0, 1);

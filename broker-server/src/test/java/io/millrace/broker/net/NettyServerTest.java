@@ -14,7 +14,7 @@ import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.TestSlices;
 import io.millrace.broker.peer.NetworkFaults;
@@ -938,7 +938,7 @@ class NettyServerTest {
     byte[] content = new byte[3 << 20];
     new Random(7).nextBytes(content);
     Files.write(path, content);
-    TestSlices.OpenFile file = new TestSlices.OpenFile(new DirectDisk(), path);
+    TestSlices.OpenFile file = new TestSlices.OpenFile(new LocalDisk(), path);
     handle(
         ApiKind.FETCH,
         (request, responder) -> {
@@ -971,7 +971,7 @@ class NettyServerTest {
   void slicesOfAConnectionThatDiesAreReleased() throws IOException {
     Path path = dir.resolve("segment");
     Files.write(path, new byte[1 << 20]);
-    TestSlices.OpenFile file = new TestSlices.OpenFile(new DirectDisk(), path);
+    TestSlices.OpenFile file = new TestSlices.OpenFile(new LocalDisk(), path);
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(ApiKind.FETCH, (request, responder) -> parked.add(responder));
     start(config(10, 64 << 20, 64 << 20, 64 << 20, 100));
@@ -1026,7 +1026,7 @@ class NettyServerTest {
   void aFileThatIsShorterThanItsSliceClosesTheConnection() throws IOException {
     Path path = dir.resolve("segment");
     Files.write(path, new byte[100_000]);
-    TestSlices.OpenFile file = new TestSlices.OpenFile(new DirectDisk(), path);
+    TestSlices.OpenFile file = new TestSlices.OpenFile(new LocalDisk(), path);
     handle(
         ApiKind.FETCH,
         (request, responder) -> {

@@ -12,7 +12,7 @@ import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.TestSlices;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.security.ClusterSecret;
@@ -86,7 +86,7 @@ class PeerTlsTest {
     DeduplicatingErrorLog errors =
         new DeduplicatingErrorLog(LoggerFactory.getLogger(PeerTlsTest.class));
     Path file = Files.write(dir.resolve("segment"), new byte[1 << 20]);
-    TestSlices.OpenFile segment = new TestSlices.OpenFile(new DirectDisk(), file);
+    TestSlices.OpenFile segment = new TestSlices.OpenFile(new LocalDisk(), file);
     Routes handlers =
         new Routes(
             List.of(

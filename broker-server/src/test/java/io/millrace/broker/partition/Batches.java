@@ -2,9 +2,9 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Sequences;
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import io.millrace.protocol.message.ProduceBatch;
 import java.nio.ByteBuffer;
 import java.util.List;

@@ -3,7 +3,7 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Sequences;
 import io.millrace.broker.state.message.LogStartEntry;

@@ -1,8 +1,8 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.LogDamagedException;
-import io.millrace.broker.log.LogEntry;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -21,7 +21,7 @@ import java.util.List;
  */
 final class FakeRaft implements RaftGroup {
 
-  final List<LogDamagedException> damages = new ArrayList<>();
+  final List<CorruptLogException> damages = new ArrayList<>();
 
   /** An entry of the log, committed or not. */
   record Entry(long index, long term, ByteBuffer batch) {}
@@ -117,7 +117,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   @Override
-  public void reportCorruption(LogDamagedException damage) {
+  public void reportCorruption(CorruptLogException damage) {
     damages.add(damage);
   }
 
@@ -203,10 +203,10 @@ final class FakeRaft implements RaftGroup {
 
   /** The local write catches up. */
   void writeLog() {
-    List<LogEntry> entries = new ArrayList<>();
+    List<BatchEntry> entries = new ArrayList<>();
     while (!unwritten.isEmpty()) {
       Entry next = unwritten.remove();
-      entries.add(new LogEntry(next.index, next.term, next.batch));
+      entries.add(new BatchEntry(next.index, next.term, next.batch));
     }
     if (log != null && !entries.isEmpty()) {
       try {

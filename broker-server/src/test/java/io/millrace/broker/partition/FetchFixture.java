@@ -1,10 +1,10 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.FileRange;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.FileRegion;
-import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.FetchPartition;
@@ -63,7 +63,7 @@ final class FetchFixture implements AutoCloseable {
   }
 
   FetchFixture(Path directory, int count, FetchBudget budget) {
-    this(new DirectDisk(), directory, count, budget);
+    this(new LocalDisk(), directory, count, budget);
   }
 
   private FetchFixture(Disk disk, Path directory, int count, FetchBudget budget) {
@@ -129,7 +129,7 @@ final class FetchFixture implements AutoCloseable {
   static List<Long> baseOffsets(FetchSlice slice) {
     List<Long> offsets = new ArrayList<>();
     long expected = slice.baseOffset();
-    for (FileRegion region : slice.regions()) {
+    for (FileRange region : slice.regions()) {
       ByteBuffer bytes = ByteBuffer.allocate(region.length());
       try {
         while (bytes.hasRemaining()

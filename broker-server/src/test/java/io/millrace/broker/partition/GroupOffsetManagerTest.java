@@ -144,7 +144,7 @@ class GroupOffsetManagerTest {
     // The first goes at once, the nine others together.
     assertThat(fixture.raft.committed()).hasSize(before + 2);
     assertThat(fixture.partition.highWatermark()).isEqualTo(20);
-    assertThat(fixture.log.logEnd()).isEqualTo(20);
+    assertThat(fixture.log.logEndOffset()).isEqualTo(20);
     fixture
         .raft
         .committed()

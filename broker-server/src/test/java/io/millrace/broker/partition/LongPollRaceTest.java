@@ -3,7 +3,7 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.protocol.message.FetchRequest;
 import io.netty.util.HashedWheelTimer;

@@ -1,13 +1,13 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchPartition;
@@ -43,7 +43,7 @@ final class PartitionFixture implements AutoCloseable {
   }
 
   PartitionFixture(Path directory, int number) {
-    this(new DirectDisk(), directory, number);
+    this(new LocalDisk(), directory, number);
   }
 
   PartitionFixture(Disk disk, Path directory, int number) {

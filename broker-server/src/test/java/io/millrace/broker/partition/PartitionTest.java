@@ -59,7 +59,7 @@ class PartitionTest {
     assertThat(fixture.store(2)).isEqualTo(3);
     assertThat(fixture.store(1)).isEqualTo(5);
     assertThat(fixture.partition.highWatermark()).isEqualTo(6);
-    assertThat(fixture.log.logEnd()).isEqualTo(6);
+    assertThat(fixture.log.logEndOffset()).isEqualTo(6);
     assertThat(fixture.partition.readableEnd()).isEqualTo(6);
   }
 

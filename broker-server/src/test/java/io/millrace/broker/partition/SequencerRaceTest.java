@@ -2,7 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.LogDamagedException;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.state.BatchId;
@@ -102,7 +102,7 @@ class SequencerRaceTest {
     }
 
     @Override
-    public void reportCorruption(LogDamagedException damage) {
+    public void reportCorruption(CorruptLogException damage) {
       throw new AssertionError(damage);
     }
 

@@ -3,16 +3,16 @@ package io.millrace.broker.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.io.IOException;
@@ -56,13 +56,14 @@ class CheckpointerTest {
             cause -> {
               throw new AssertionError(cause);
             });
-    log.append(List.of(new LogEntry(1, 1, TestBatches.records(1, 300, 1000, 1))));
+    log.append(List.of(new BatchEntry(1, 1, TestBatches.records(1, 300, 1000, 1))));
     Map<String, Boolean> waits = new TreeMap<>();
     disk.beforeSync(
-        path -> waits.put(path.toString().replaceAll(".*\\.", ""), log.waits().longestNanos() > 0));
+        path ->
+            waits.put(path.toString().replaceAll(".*\\.", ""), log.pendingIo().longestNanos() > 0));
     checkpointer.shutdown(1, 1);
     assertThat(waits).containsEntry("log", true).containsEntry("tmp", true);
-    assertThat(log.waits().longestNanos()).isZero();
+    assertThat(log.pendingIo().longestNanos()).isZero();
     log.close();
   }
 }

@@ -11,16 +11,16 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.GroupConfiguration;
@@ -225,7 +225,7 @@ class PrefixTruncatorTest {
   private void append(int count) throws IOException {
     for (int i = 0; i < count; i++) {
       log.append(
-          List.of(new LogEntry(log.lastIndex() + 1, TERM, TestBatches.records(1, 300, 1000, i))));
+          List.of(new BatchEntry(log.lastIndex() + 1, TERM, TestBatches.records(1, 300, 1000, i))));
     }
     node.applied = log.lastIndex();
   }

@@ -14,7 +14,7 @@ import com.alipay.sofa.jraft.util.ThreadId;
 import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.transport.PeerIds;
 import java.lang.reflect.Proxy;

@@ -5,13 +5,13 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.broker.api.SoloRaft;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.partition.AppendBudget;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionCounters;
@@ -62,7 +62,7 @@ class LocalRaftGroupsTest {
             broker -> true);
     try (PartitionLog log =
             PartitionLog.open(
-                new DirectDisk(),
+                new LocalDisk(),
                 directory.resolve("log"),
                 new LogIdentity("shop", ID.topicId(), ID.partition()),
                 new LogConfig(FsyncPolicy.OS, 1_000, LogConfig.DEFAULT_SEGMENT_BYTES),

@@ -11,7 +11,7 @@ import static io.millrace.broker.replica.ReplicaScenario.Step.TRUNCATE;
 import static io.millrace.broker.replica.ReplicaScenario.Step.VOTE;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.KillPoints;
+import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.replica.ReplicaScenario.Step;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.ReplicaFiles;
 import io.millrace.broker.raft.ReplicaNotStartedException;
 import io.millrace.broker.raft.ReplicaSpec;
@@ -98,9 +98,9 @@ class ReplicaLoaderTest {
   private void acknowledge() throws Exception {
     PartitionLog log = open(false).log();
     for (long index = 1; index <= ENTRIES; index++) {
-      log.append(List.of(new LogEntry(index, 1, TestBatches.records(2, 150, index, index))));
+      log.append(List.of(new BatchEntry(index, 1, TestBatches.records(2, 150, index, index))));
       if (index == 5) {
-        hardState.saveRecoveryPoints(Map.of(GROUP, log.syncMark()));
+        hardState.saveRecoveryPoints(Map.of(GROUP, log.recoveryPoint()));
       }
     }
     // Simulate a crash by leaving the log open.

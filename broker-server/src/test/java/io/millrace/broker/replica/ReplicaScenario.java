@@ -4,16 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
+import io.millrace.broker.io.KillPoints;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.KillPoints;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
 import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaFiles;
 import io.millrace.broker.raft.ReplicaLogListener;
@@ -137,7 +137,7 @@ final class ReplicaScenario implements KillPoints.Life {
     recoveredBoot = disk.bootId();
   }
 
-  private void open(SyncMark failedAbove) throws ReplicaNotStartedException {
+  private void open(RecoveryPoint failedAbove) throws ReplicaNotStartedException {
     boolean bootChanged = !disk.bootId().equals(recoveredBoot);
     files =
         new ReplicaFiles.Opening(disk, hardState, spec, bootChanged)
@@ -178,13 +178,13 @@ final class ReplicaScenario implements KillPoints.Life {
       case APPEND_MANY -> append(2 + random.nextInt(8));
       case TRUNCATE -> truncate();
       case VOTE -> vote();
-      case RECOVERY_POINT -> hardState.saveRecoveryPoints(Map.of(GROUP, log.syncMark()));
+      case RECOVERY_POINT -> hardState.saveRecoveryPoints(Map.of(GROUP, log.recoveryPoint()));
       case CHECKPOINT -> checkpoint();
       case DROP -> drop();
       case FAILED_FSYNC -> failedFsync();
       case STOP_AND_START -> {
         log.close();
-        hardState.saveRecoveryPoints(Map.of(GROUP, log.syncMark()));
+        hardState.saveRecoveryPoints(Map.of(GROUP, log.recoveryPoint()));
         died();
         start();
         checkFiles();
@@ -192,9 +192,9 @@ final class ReplicaScenario implements KillPoints.Life {
     }
   }
 
-  private List<LogEntry> newEntries(int count) {
-    List<LogEntry> batch = new ArrayList<>();
-    long offset = log.logEnd();
+  private List<BatchEntry> newEntries(int count) {
+    List<BatchEntry> batch = new ArrayList<>();
+    long offset = log.logEndOffset();
     long term = Math.max(1, vote.term());
     for (int i = 0; i < count; i++) {
       long index = log.lastIndex() + 1 + i;
@@ -206,7 +206,7 @@ final class ReplicaScenario implements KillPoints.Life {
                 TestBatches.records(
                     1 + random.nextInt(3), 61 + random.nextInt(400), index, random.nextLong());
           };
-      batch.add(new LogEntry(index, term, bytes));
+      batch.add(new BatchEntry(index, term, bytes));
       ByteBuffer stored = TestBatches.stored(bytes, offset, term);
       everWritten.computeIfAbsent(index, at -> new ArrayList<>()).add(stored);
       offset += BatchHeader.lastOffsetDelta(bytes, 0) + 1;
@@ -215,13 +215,13 @@ final class ReplicaScenario implements KillPoints.Life {
   }
 
   private void append(int count) throws IOException {
-    List<LogEntry> batch = newEntries(count);
+    List<BatchEntry> batch = newEntries(count);
     log.append(batch);
     acknowledge(batch);
   }
 
-  private void acknowledge(List<LogEntry> batch) {
-    for (LogEntry entry : batch) {
+  private void acknowledge(List<BatchEntry> batch) {
+    for (BatchEntry entry : batch) {
       List<ByteBuffer> written = everWritten.get(entry.index());
       entries.put(entry.index(), written.get(written.size() - 1));
     }
@@ -268,7 +268,8 @@ final class ReplicaScenario implements KillPoints.Life {
   private void drop() throws IOException {
     checkpoint();
     long offset =
-        log.logEnd() - random.nextInt((int) Math.max(1, (log.logEnd() - log.logStart()) / 2));
+        log.logEndOffset()
+            - random.nextInt((int) Math.max(1, (log.logEndOffset() - log.logStartOffset()) / 2));
     CheckpointStore checkpoints = files.checkpoints();
     log.prefix().closeActiveBelow(offset);
     long wanted = log.prefix().firstIndexAbove(offset, log.lastIndex());
@@ -285,7 +286,7 @@ final class ReplicaScenario implements KillPoints.Life {
 
   /** Mirrors the failure handling in {@link ReplicaManager}. */
   private void failedFsync() throws Exception {
-    List<LogEntry> batch = newEntries(1 + random.nextInt(3));
+    List<BatchEntry> batch = newEntries(1 + random.nextInt(3));
     disk.failSync(1);
     fsyncFailedJustNow = true;
     try {
@@ -296,9 +297,9 @@ final class ReplicaScenario implements KillPoints.Life {
       }
     }
     assertThat(log.failed()).isTrue();
-    hardState.saveSyncFailure(GROUP, log.syncMark());
+    hardState.saveSyncFailure(GROUP, log.recoveryPoint());
     fsyncFailedJustNow = false;
-    SyncMark failedAbove = log.syncMark();
+    RecoveryPoint failedAbove = log.recoveryPoint();
     log.close();
     open(failedAbove);
     assertThat(log.lastIndex()).as("unsynced entries are truncated").isEqualTo(acknowledged);
@@ -322,7 +323,7 @@ final class ReplicaScenario implements KillPoints.Life {
     assertThat(log.lastIndex())
         .as("acknowledged entries survive")
         .isGreaterThanOrEqualTo(acknowledged);
-    long offset = log.logStart();
+    long offset = log.logStartOffset();
     for (long index = log.firstIndex(); index <= log.lastIndex(); index++) {
       ByteBuffer stored = log.read(index);
       assertThat(BatchHeader.baseOffset(stored, 0))
@@ -336,7 +337,7 @@ final class ReplicaScenario implements KillPoints.Life {
         entries.put(index, stored);
       }
     }
-    assertThat(log.logEnd()).isEqualTo(offset);
+    assertThat(log.logEndOffset()).isEqualTo(offset);
     entries.tailMap(log.lastIndex(), false).clear();
     if (!fsyncFailedJustNow) {
       // Startup fsyncs the recovered entries. That proves nothing only if the crash came between a

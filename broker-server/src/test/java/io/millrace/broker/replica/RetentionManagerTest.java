@@ -2,7 +2,7 @@ package io.millrace.broker.replica;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.DiskSpace.Level;
+import io.millrace.broker.io.DiskSpace.Level;
 import io.millrace.broker.raft.DeleteDelay;
 import io.millrace.protocol.message.TopicSettings;
 import org.junit.jupiter.api.Test;
@@ -15,18 +15,18 @@ class RetentionManagerTest {
 
   @Test
   void filesWaitUnlessTooMuchWaits() {
-    assertThat(RetentionManager.delayFor(UNLIMITED, 60_000, Level.ROOMY))
+    assertThat(RetentionManager.delayFor(UNLIMITED, 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, Long.MAX_VALUE));
-    assertThat(RetentionManager.delayFor(LIMITED, 60_000, Level.ROOMY))
+    assertThat(RetentionManager.delayFor(LIMITED, 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, 50));
     assertThat(
             RetentionManager.delayFor(
-                UNLIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.ROOMY))
+                UNLIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, 200));
     // The other one is the larger: settings are refused otherwise.
     assertThat(
             RetentionManager.delayFor(
-                LIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.ROOMY))
+                LIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, 50));
   }
 

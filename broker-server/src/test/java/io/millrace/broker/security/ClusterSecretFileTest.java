@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.DataDirectory;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.LocalDisk;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -80,7 +80,7 @@ class ClusterSecretFileTest {
   }
 
   private void refused(BrokerConfig config, String message) {
-    assertThatThrownBy(() -> Broker.start(config, new DirectDisk(), reason -> {}))
+    assertThatThrownBy(() -> Broker.start(config, new LocalDisk(), reason -> {}))
         .isInstanceOf(ConfigException.class)
         .hasMessage(message);
   }
@@ -106,7 +106,7 @@ class ClusterSecretFileTest {
   /** Its configuration names nobody else, its directory does. */
   @Test
   void aBrokerThatFoundedAClusterWithOthersDoesNotStartWithoutASecret() {
-    DataDirectory.format(new DirectDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
+    DataDirectory.format(new LocalDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
     refused(config("1@127.0.0.1:7171", null), missing("[2, 3]"));
   }
 }

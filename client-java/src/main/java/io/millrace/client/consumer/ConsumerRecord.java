@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.TopicPartition;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import java.util.List;
 
 /**
@@ -24,7 +24,7 @@ public record ConsumerRecord<K, V>(
     long timestampMillis,
     K key,
     V value,
-    List<RecordHeader> headers) {
+    List<Header> headers) {
 
   public TopicPartition topicPartition() {
     return new TopicPartition(topic, partition);

@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.producer.StandardHeaders;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.util.ArrayList;
@@ -74,7 +74,7 @@ public record FailureHeaders(
 
   /** Null when the record is in its own topic. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
-    List<RecordHeader> headers = record.headers();
+    List<Header> headers = record.headers();
     String topic = StandardHeaders.text(headers, ORIGIN_TOPIC);
     if (topic == null) {
       return null;
@@ -96,7 +96,7 @@ public record FailureHeaders(
   }
 
   /** Before this time, since 1970, the record is not to be handled; 0 = at once. */
-  public static long dueAt(List<RecordHeader> headers) {
+  public static long dueAt(List<Header> headers) {
     return number(headers, DUE_AT, 0);
   }
 
@@ -105,12 +105,12 @@ public record FailureHeaders(
    * {@code a} of group {@code b.c} have the same retry topics. A record that does not say whose it
    * is belongs to everybody.
    */
-  public static boolean belongsTo(String group, List<RecordHeader> headers) {
+  public static boolean belongsTo(String group, List<Header> headers) {
     String failed = StandardHeaders.text(headers, GROUP);
     return failed == null || failed.equals(group);
   }
 
-  private static long number(List<RecordHeader> headers, String name, long defaultValue) {
+  private static long number(List<Header> headers, String name, long defaultValue) {
     Long number = StandardHeaders.number(headers, name);
     return number == null ? defaultValue : number;
   }
@@ -125,13 +125,13 @@ public record FailureHeaders(
   }
 
   /** The other headers of a record. */
-  public static List<RecordHeader> without(List<RecordHeader> headers) {
+  public static List<Header> without(List<Header> headers) {
     return headers.stream().filter(h -> !NAMES.contains(h.key())).toList();
   }
 
   /** The record's own headers with these behind them. */
-  public List<RecordHeader> addTo(List<RecordHeader> headers) {
-    List<RecordHeader> all = new ArrayList<>(without(headers));
+  public List<Header> addTo(List<Header> headers) {
+    List<Header> all = new ArrayList<>(without(headers));
     StandardHeaders.add(all, ORIGIN_TOPIC, originTopic);
     StandardHeaders.add(all, ORIGIN_PARTITION, originPartition);
     StandardHeaders.add(all, ORIGIN_OFFSET, originOffset);

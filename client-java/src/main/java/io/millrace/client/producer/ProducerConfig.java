@@ -1,7 +1,7 @@
 package io.millrace.client.producer;
 
 import io.millrace.client.internal.util.Checks;
-import io.millrace.protocol.batch.Compression;
+import io.millrace.common.Compression;
 
 /**
  * Settings of a {@link Producer}.

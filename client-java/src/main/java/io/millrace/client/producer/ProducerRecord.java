@@ -1,7 +1,7 @@
 package io.millrace.client.producer;
 
 import io.millrace.client.serialization.Serde;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import java.util.List;
 
 /**
@@ -21,7 +21,7 @@ public record ProducerRecord(
     Integer partition,
     byte[] key,
     byte[] value,
-    List<RecordHeader> headers,
+    List<Header> headers,
     Long timestampMillis) {
 
   public ProducerRecord {
@@ -46,7 +46,7 @@ public record ProducerRecord(
     return new ProducerRecord(topic, partition, key, value, headers, timestampMillis);
   }
 
-  public ProducerRecord withHeaders(List<RecordHeader> headers) {
+  public ProducerRecord withHeaders(List<Header> headers) {
     return new ProducerRecord(topic, partition, key, value, headers, timestampMillis);
   }
 

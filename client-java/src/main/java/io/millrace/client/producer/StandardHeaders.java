@@ -3,7 +3,7 @@ package io.millrace.client.producer;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -59,7 +59,7 @@ public record StandardHeaders(
   }
 
   /** What is there of them; a number that is none is left out. */
-  public static StandardHeaders of(List<RecordHeader> headers) {
+  public static StandardHeaders of(List<Header> headers) {
     return new StandardHeaders(
         text(headers, MESSAGE_ID),
         text(headers, CORRELATION_ID),
@@ -85,8 +85,8 @@ public record StandardHeaders(
         messageId, correlationId, causationId, type, entityVersion, occurredAtMillis, origin);
   }
 
-  public List<RecordHeader> toHeaders() {
-    List<RecordHeader> headers = new ArrayList<>();
+  public List<Header> toHeaders() {
+    List<Header> headers = new ArrayList<>();
     add(headers, MESSAGE_ID, messageId);
     add(headers, CORRELATION_ID, correlationId);
     add(headers, CAUSATION_ID, causationId);
@@ -97,14 +97,14 @@ public record StandardHeaders(
     return headers;
   }
 
-  public static void add(List<RecordHeader> headers, String name, Object value) {
+  public static void add(List<Header> headers, String name, Object value) {
     if (value != null) {
-      headers.add(new RecordHeader(name, value.toString().getBytes(UTF_8)));
+      headers.add(new Header(name, value.toString().getBytes(UTF_8)));
     }
   }
 
   /** The last header of that name; null = there is none, or it has no value. */
-  public static String text(List<RecordHeader> headers, String name) {
+  public static String text(List<Header> headers, String name) {
     for (int i = headers.size() - 1; i >= 0; i--) {
       if (headers.get(i).key().equals(name)) {
         byte[] value = headers.get(i).value();
@@ -114,7 +114,7 @@ public record StandardHeaders(
     return null;
   }
 
-  public static Long number(List<RecordHeader> headers, String name) {
+  public static Long number(List<Header> headers, String name) {
     String text = text(headers, name);
     try {
       return text == null ? null : Long.valueOf(text);

@@ -27,10 +27,10 @@ import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.batch.Compression;
-import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
@@ -106,7 +106,7 @@ class ReaderTest {
 
   @Test
   void readsInOrderWithOffsetsHeadersAndTimestamps() {
-    List<RecordHeader> headers = List.of(new RecordHeader("h", bytes("x")));
+    List<Header> headers = List.of(new Header("h", bytes("x")));
     Records.get(
         client
             .producer(new ProducerConfig())

@@ -20,11 +20,11 @@ import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
-import io.millrace.protocol.batch.Compression;
-import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ProduceRequest;
@@ -123,8 +123,7 @@ class ProducerTest {
   @Test
   void keepsHeadersTimestampsAndNulls() {
     Producer producer = client.producer(new ProducerConfig());
-    List<RecordHeader> headers =
-        List.of(new RecordHeader("a", bytes("1")), new RecordHeader("b", null));
+    List<Header> headers = List.of(new Header("a", bytes("1")), new Header("b", null));
     get(producer.send(new ProducerRecord("t", 0, bytes("k"), null, headers, 1234L)));
     RecordView stored = cluster.records("t", 0).get(0);
     assertThat(stored.key()).isEqualTo(bytes("k"));
@@ -253,7 +252,7 @@ class ProducerTest {
   @Test
   void missingPartsAreNamed() {
     Producer producer = client.producer(new ProducerConfig());
-    List<RecordHeader> holes = new ArrayList<>();
+    List<Header> holes = new ArrayList<>();
     holes.add(null);
     assertThat(failure(producer.send(keyed(null, "k", "v"))).getMessage()).contains("topic name");
     assertThat(failure(producer.send(keyed("t", "k", "v").withHeaders(holes))).getMessage())

@@ -1,5 +1,6 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Compression;
 import java.nio.ByteBuffer;
 
 /**

@@ -1,6 +1,8 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -105,7 +107,7 @@ public final class BatchReader {
       }
       byte[] key = in.readBytes(in.readVarint());
       byte[] value = in.readBytes(in.readVarint());
-      List<RecordHeader> headers = in.readHeaders();
+      List<Header> headers = in.readHeaders();
       in.endRecord();
       records.add(
           new RecordView(

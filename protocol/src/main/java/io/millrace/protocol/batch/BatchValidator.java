@@ -1,5 +1,6 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 

@@ -1,5 +1,7 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -67,7 +69,7 @@ public final class BatchWriter {
    * Largest size, header included, of a batch that holds only this record: what to compare with a
    * record limit before appending.
    */
-  public static long singleRecordBatchBytes(byte[] key, byte[] value, List<RecordHeader> headers) {
+  public static long singleRecordBatchBytes(byte[] key, byte[] value, List<Header> headers) {
     long body = bodyBytes(Varints.MAX_LONG_BYTES, Varints.size(0), key, value, headers);
     return BatchHeader.SIZE + Varints.size(body) + body;
   }
@@ -79,7 +81,7 @@ public final class BatchWriter {
    * @param timestamp milliseconds since the epoch, -1 = none
    */
   public boolean tryAppend(
-      long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<RecordHeader> headers) {
+      long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<Header> headers) {
     checkOpen();
     if (timestamp < BatchHeader.NO_TIMESTAMP) {
       throw new IllegalArgumentException(
@@ -110,7 +112,7 @@ public final class BatchWriter {
     at = writeBytes(at, valueOrNull);
     at = Varints.write(buf, at, headers.size());
     for (int i = 0; i < headers.size(); i++) {
-      RecordHeader header = headers.get(i);
+      Header header = headers.get(i);
       at = writeString(at, header.key());
       at = writeBytes(at, header.value());
     }
@@ -240,11 +242,11 @@ public final class BatchWriter {
       int offsetDeltaBytes,
       byte[] key,
       byte[] value,
-      List<RecordHeader> headers) {
+      List<Header> headers) {
     long bytes = 1L + timestampDeltaBytes + offsetDeltaBytes + fieldBytes(key) + fieldBytes(value);
     bytes += Varints.size(headers.size());
     for (int i = 0; i < headers.size(); i++) {
-      RecordHeader header = headers.get(i);
+      Header header = headers.get(i);
       int keyBytes = utf8Bytes(header.key());
       bytes += Varints.size(keyBytes) + (long) keyBytes + fieldBytes(header.value());
     }

@@ -25,7 +25,7 @@ final class BoundedBytes {
   }
 
   /** Returns whether there is room for {@code more} bytes, which takes memory if it must. */
-  boolean ensureRoom(int more) {
+  boolean ensureRemaining(int more) {
     if (more > maxBytes - size) {
       return false;
     }
@@ -44,7 +44,7 @@ final class BoundedBytes {
     return size;
   }
 
-  int room() {
+  int remaining() {
     return bytes.length - size;
   }
 

@@ -2,6 +2,7 @@ package io.millrace.protocol.batch;
 
 import com.github.luben.zstd.Zstd;
 import com.github.luben.zstd.ZstdException;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
@@ -130,18 +131,18 @@ final class Codecs {
         new LZ4FrameInputStream(new ByteArrayInputStream(bytes, from, length), true)) {
       BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);
       while (true) {
-        if (out.room() == 0) {
+        if (out.remaining() == 0) {
           int next = lz4.read();
           if (next < 0) {
             return out.toBuffer();
           }
-          if (!out.ensureRoom(1)) {
+          if (!out.ensureRemaining(1)) {
             return null;
           }
           out.array()[out.size()] = (byte) next;
           out.advance(1);
         }
-        int read = lz4.read(out.array(), out.size(), out.room());
+        int read = lz4.read(out.array(), out.size(), out.remaining());
         if (read < 0) {
           return out.toBuffer();
         }
@@ -164,14 +165,15 @@ final class Codecs {
     // In one call, so that the output is the window: a frame cannot make us take a window buffer.
     while (true) {
       try {
-        int size = (int) Zstd.decompressByteArray(out.array(), 0, out.room(), bytes, from, length);
+        int size =
+            (int) Zstd.decompressByteArray(out.array(), 0, out.remaining(), bytes, from, length);
         out.advance(size);
         return out.toBuffer();
       } catch (ZstdException e) {
         if (e.getErrorCode() != Zstd.errDstSizeTooSmall()) {
           throw new IOException(e.getMessage(), e);
         }
-        if (!out.ensureRoom(out.room() + 1)) {
+        if (!out.ensureRemaining(out.remaining() + 1)) {
           return null;
         }
       }

@@ -9,9 +9,9 @@ public enum ControlType {
   /** Configuration of the Raft group. */
   CONF(1000),
   /** Identity of a segment file; in files only, not a Raft entry. */
-  SEGMENT_HEAD(1001),
+  SEGMENT_HEADER(1001),
   /** Summary of a finished segment file; in files only, not a Raft entry. */
-  SEGMENT_FOOT(1002),
+  SEGMENT_FOOTER(1002),
   /** Log time in milliseconds, never decreasing. */
   TIME(1003),
   LOG_START(1004),

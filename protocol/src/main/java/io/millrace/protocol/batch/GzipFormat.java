@@ -83,11 +83,11 @@ final class GzipFormat {
     int start = out.size();
     inflater.setInput(in);
     while (!inflater.finished()) {
-      boolean full = out.room() == 0 && !out.ensureRoom(1);
+      boolean full = out.remaining() == 0 && !out.ensureRemaining(1);
       // With the limit reached, only the end of the stream may still come.
       byte[] target = full ? new byte[1] : out.array();
       int written =
-          full ? inflater.inflate(target) : inflater.inflate(target, out.size(), out.room());
+          full ? inflater.inflate(target) : inflater.inflate(target, out.size(), out.remaining());
       if (full && written > 0) {
         return false;
       }

@@ -2,6 +2,7 @@ package io.millrace.protocol.batch;
 
 import com.google.protobuf.ByteString;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -119,7 +120,7 @@ final class RecordParser {
     return ByteString.copyFrom(in, length);
   }
 
-  List<RecordHeader> readHeaders() throws InvalidBatchException {
+  List<Header> readHeaders() throws InvalidBatchException {
     int count = readVarint();
     if (count == 0) {
       return List.of();
@@ -127,14 +128,13 @@ final class RecordParser {
     if (count < 0 || count > (recordEnd - in.position()) / MIN_HEADER_BYTES) {
       throw error("header count " + count + " does not fit into the record");
     }
-    List<RecordHeader> headers = new ArrayList<>(count);
+    List<Header> headers = new ArrayList<>(count);
     for (int i = 0; i < count; i++) {
       byte[] key = readBytes(readVarint());
       if (key == null) {
         throw error("header " + i + " has no key");
       }
-      headers.add(
-          new RecordHeader(new String(key, StandardCharsets.UTF_8), readBytes(readVarint())));
+      headers.add(new Header(new String(key, StandardCharsets.UTF_8), readBytes(readVarint())));
     }
     return List.copyOf(headers);
   }

@@ -1,5 +1,6 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Header;
 import java.util.Arrays;
 import java.util.List;
 
@@ -9,7 +10,7 @@ import java.util.List;
  * @param timestamp milliseconds since the epoch, -1 = none
  */
 public record RecordView(
-    long offset, long timestamp, byte[] key, byte[] value, List<RecordHeader> headers) {
+    long offset, long timestamp, byte[] key, byte[] value, List<Header> headers) {
 
   @Override
   public boolean equals(Object other) {

@@ -81,7 +81,7 @@ final class SnappyFraming {
     if (blockBytes < 0) {
       throw new IOException("snappy block of " + bytes + " bytes states no valid length");
     }
-    if (!out.ensureRoom(blockBytes)) {
+    if (!out.ensureRemaining(blockBytes)) {
       return false;
     }
     out.advance(Snappy.uncompress(source, at, bytes, out.array(), out.size()));

@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import static io.millrace.protocol.batch.TestBatches.copy;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 import java.util.EnumSet;

@@ -2,6 +2,8 @@ package io.millrace.protocol.batch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import io.millrace.protocol.batch.BatchFields.Field;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -16,8 +18,7 @@ class BatchFieldsTest {
 
   private static ByteBuffer batch(Compression codec) {
     BatchWriter writer = new BatchWriter(codec, 10_000);
-    writer.tryAppend(
-        1000, bytes("key"), bytes("v".repeat(200)), List.of(new RecordHeader("h", null)));
+    writer.tryAppend(1000, bytes("key"), bytes("v".repeat(200)), List.of(new Header("h", null)));
     writer.tryAppend(1003, null, bytes("w".repeat(200)), List.of());
     ByteBuffer built = writer.build(7, (short) 1, 40);
     return ByteBuffer.allocate(built.remaining()).put(built).flip();

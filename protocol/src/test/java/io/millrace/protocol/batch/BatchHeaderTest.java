@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.common.Compression;
 import java.nio.ByteBuffer;
 import org.junit.jupiter.api.Test;
 

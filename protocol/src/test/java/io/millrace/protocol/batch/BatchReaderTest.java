@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import com.github.luben.zstd.Zstd;
 import com.github.luben.zstd.ZstdOutputStream;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.TestBatches.Input;
 import java.io.ByteArrayOutputStream;

@@ -5,6 +5,7 @@ import static io.millrace.protocol.batch.TestBatches.sealed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchValidator.Limits;

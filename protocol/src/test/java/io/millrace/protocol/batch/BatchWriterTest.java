@@ -6,6 +6,8 @@ import static io.millrace.protocol.batch.TestBatches.views;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import io.millrace.protocol.batch.TestBatches.Input;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -169,6 +171,6 @@ class BatchWriterTest {
     assertThatThrownBy(() -> new BatchWriter(Compression.NONE, 60))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessage("batch limit of 60 bytes is below the header's 61");
-    assertThatThrownBy(() -> new RecordHeader(null, null)).isInstanceOf(NullPointerException.class);
+    assertThatThrownBy(() -> new Header(null, null)).isInstanceOf(NullPointerException.class);
   }
 }

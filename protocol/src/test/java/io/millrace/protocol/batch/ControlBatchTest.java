@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import com.google.protobuf.ByteString;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.RaftHeader;
 import java.nio.ByteBuffer;

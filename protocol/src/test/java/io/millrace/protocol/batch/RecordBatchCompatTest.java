@@ -6,6 +6,7 @@ import static io.millrace.protocol.batch.TestBatches.random;
 import static io.millrace.protocol.batch.TestBatches.views;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.TestBatches.Input;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -186,9 +187,9 @@ class RecordBatchCompatTest {
     List<RecordView> views = new ArrayList<>();
     for (Record record : batch) {
       record.ensureValid();
-      List<io.millrace.protocol.batch.RecordHeader> headers = new ArrayList<>();
+      List<io.millrace.common.Header> headers = new ArrayList<>();
       for (Header header : record.headers()) {
-        headers.add(new io.millrace.protocol.batch.RecordHeader(header.key(), header.value()));
+        headers.add(new io.millrace.common.Header(header.key(), header.value()));
       }
       views.add(
           new RecordView(

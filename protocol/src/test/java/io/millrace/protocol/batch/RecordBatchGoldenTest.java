@@ -6,6 +6,8 @@ import static io.millrace.protocol.batch.TestBatches.input;
 import static io.millrace.protocol.batch.TestBatches.views;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import io.millrace.protocol.batch.TestBatches.Input;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -60,9 +62,9 @@ class RecordBatchGoldenTest {
   void producerHeadersNullsAndTimestampsThatGoBack() throws InvalidBatchException {
     List<Input> inputs =
         List.of(
-            input(1000, "key", "value", new RecordHeader("h", new byte[] {1, 2})),
+            input(1000, "key", "value", new Header("h", new byte[] {1, 2})),
             input(1064, null, ""),
-            input(999, "", null, new RecordHeader("ä", null), new RecordHeader("", new byte[0])));
+            input(999, "", null, new Header("ä", null), new Header("", new byte[0])));
     assertGolden(EVERY_FIELD, inputs, 0x1122334455667788L, 0x0102, 0x0A0B0C0D);
   }
 

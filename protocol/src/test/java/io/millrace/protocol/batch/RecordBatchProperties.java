@@ -6,6 +6,7 @@ import static io.millrace.protocol.batch.TestBatches.random;
 import static io.millrace.protocol.batch.TestBatches.views;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.TestBatches.Input;
 import java.nio.ByteBuffer;

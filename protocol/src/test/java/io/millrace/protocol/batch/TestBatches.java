@@ -1,5 +1,7 @@
 package io.millrace.protocol.batch;
 
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -13,7 +15,7 @@ final class TestBatches {
   static final int MIB = 1 << 20;
 
   /** A record to write; what must come back. */
-  record Input(long timestamp, byte[] key, byte[] value, List<RecordHeader> headers) {}
+  record Input(long timestamp, byte[] key, byte[] value, List<Header> headers) {}
 
   private TestBatches() {}
 
@@ -21,7 +23,7 @@ final class TestBatches {
     return text == null ? null : text.getBytes(StandardCharsets.UTF_8);
   }
 
-  static Input input(long timestamp, String key, String value, RecordHeader... headers) {
+  static Input input(long timestamp, String key, String value, Header... headers) {
     return new Input(timestamp, utf8(key), utf8(value), List.of(headers));
   }
 
@@ -43,9 +45,9 @@ final class TestBatches {
   /** Three records of every shape; compresses with every codec. */
   static List<Input> sample() {
     return List.of(
-        input(1000, "key", "value".repeat(40), new RecordHeader("h", utf8("x"))),
+        input(1000, "key", "value".repeat(40), new Header("h", utf8("x"))),
         input(1005, null, "v".repeat(300)),
-        input(999, "k", null, new RecordHeader("ä", null), new RecordHeader("", new byte[0])));
+        input(999, "k", null, new Header("ä", null), new Header("", new byte[0])));
   }
 
   /** What the inputs must read back as. */
@@ -64,10 +66,10 @@ final class TestBatches {
     List<Input> inputs = new ArrayList<>();
     long now = random.nextInt(4) == 0 ? -1 : 1_700_000_000_000L;
     for (int i = 0; i < count; i++) {
-      List<RecordHeader> headers = new ArrayList<>();
+      List<Header> headers = new ArrayList<>();
       for (int h = random.nextInt(8) == 0 ? random.nextInt(4) : 0; h > 0; h--) {
         String name = random.nextBoolean() ? "trace-" + h : "größe-\u4e16\uD83D\uDE00" + h;
-        headers.add(new RecordHeader(name, bytes(random, 20, compressible)));
+        headers.add(new Header(name, bytes(random, 20, compressible)));
       }
       long timestamp = now < 0 ? -1 : Math.max(0, now + random.nextInt(100_000) - 50_000);
       inputs.add(

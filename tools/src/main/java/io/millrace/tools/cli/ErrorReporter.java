@@ -1,7 +1,7 @@
 package io.millrace.tools.cli;
 
-import io.millrace.broker.DataDirectoryException;
 import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;

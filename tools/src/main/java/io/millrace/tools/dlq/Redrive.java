@@ -15,7 +15,7 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
@@ -163,13 +163,13 @@ final class Redrive {
     FailureHeaders before = FailureHeaders.of(letter);
     String target = target(letter);
     boolean toRetryTopic = before != null && !target.equals(before.originTopic());
-    List<RecordHeader> headers =
+    List<Header> headers =
         new ArrayList<>(
             toRetryTopic
                 ? forFirstRetryTopic(before).addTo(letter.headers())
                 : FailureHeaders.without(letter.headers()));
     headers.removeIf(h -> h.key().equals(RUN));
-    headers.add(new RecordHeader(RUN, run.getBytes(UTF_8)));
+    headers.add(new Header(RUN, run.getBytes(UTF_8)));
     ProducerRecord copy =
         ProducerRecord.of(target, letter.key(), letter.value()).withHeaders(headers);
     return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());

@@ -1,10 +1,10 @@
 package io.millrace.tools.local;
 
 import io.millrace.broker.BrokerMain;
-import io.millrace.broker.DataDirectory;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
@@ -89,7 +89,7 @@ public final class BrokerCommand {
             "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
       }
       BrokerConfig config = BrokerConfig.load(file.path);
-      var disk = new DirectDisk();
+      var disk = new LocalDisk();
       validate(config, disk);
 
       Path secret = config.secretFile();

@@ -1,11 +1,11 @@
 package io.millrace.tools.local;
 
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DirectoryLock;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.security.ClusterSecretFile;
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.DirectoryLock;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
 import io.millrace.client.MillraceClient;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
@@ -83,7 +83,7 @@ public final class LocalCluster {
     if (!home.hasCluster()) {
       throw new CommandException(home.noClusterMessage());
     }
-    return new LocalCluster(home, new DirectDisk());
+    return new LocalCluster(home, new LocalDisk());
   }
 
   /** Opens or creates a cluster and stores the settings. Does not start any broker. */
@@ -268,7 +268,7 @@ public final class LocalCluster {
   private void releaseReserveIfFull(Path data) throws IOException {
     DirectoryLock lock = DirectoryLock.acquire(data);
     try (lock) {
-      DiskSpace.makeRoomToStart(disk, data);
+      DiskSpace.releaseReserveForStartup(disk, data);
     }
   }
 

@@ -4,8 +4,8 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.ControlContents;
 import io.millrace.broker.log.SegmentFields;
-import io.millrace.broker.log.SegmentFoot;
-import io.millrace.broker.log.SegmentHead;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.protocol.batch.BatchFields;
 import io.millrace.protocol.batch.BatchFields.Field;
 import io.millrace.protocol.batch.ControlBatch;
@@ -36,12 +36,12 @@ record ControlText(String type, Map<String, Object> content) {
 
   private static Map<String, Object> content(ControlRecord record, ByteBuffer batch)
       throws InvalidBatchException, InvalidProtocolBufferException {
-    if (record.type() == ControlType.SEGMENT_HEAD) {
-      SegmentHead head = SegmentHead.decode(batch);
+    if (record.type() == ControlType.SEGMENT_HEADER) {
+      SegmentHeader head = SegmentHeader.decode(batch);
       return head == null ? unknown(record) : of(head);
     }
-    if (record.type() == ControlType.SEGMENT_FOOT) {
-      SegmentFoot foot = SegmentFoot.decode(batch);
+    if (record.type() == ControlType.SEGMENT_FOOTER) {
+      SegmentFooter foot = SegmentFooter.decode(batch);
       return foot == null ? unknown(record) : of(foot);
     }
     Message message = ControlContents.messageOf(record);
@@ -54,7 +54,7 @@ record ControlText(String type, Map<String, Object> content) {
         : Map.of("value", BatchFields.printable(record.value().toByteArray(), MAX_BYTES));
   }
 
-  private static Map<String, Object> of(SegmentHead head) {
+  private static Map<String, Object> of(SegmentHeader head) {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("cluster", head.identity().clusterId());
     fields.put("topic", head.identity().topicId().toString());
@@ -65,7 +65,7 @@ record ControlText(String type, Map<String, Object> content) {
     return fields;
   }
 
-  private static Map<String, Object> of(SegmentFoot foot) {
+  private static Map<String, Object> of(SegmentFooter foot) {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("lastIndex", foot.lastIndex());
     fields.put("nextOffset", foot.nextOffset());
@@ -116,10 +116,10 @@ record ControlText(String type, Map<String, Object> content) {
 
   private static List<Field> valueFields(ControlRecord control, ByteBuffer batch, Field value)
       throws IOException {
-    if (control.type() == ControlType.SEGMENT_HEAD) {
+    if (control.type() == ControlType.SEGMENT_HEADER) {
       return SegmentFields.ofHead(batch, value.offset(), value.bytes());
     }
-    if (control.type() == ControlType.SEGMENT_FOOT) {
+    if (control.type() == ControlType.SEGMENT_FOOTER) {
       return SegmentFields.ofFoot(batch, value.offset(), value.bytes());
     }
     Message message = ControlContents.messageOf(control);

@@ -1,15 +1,15 @@
 package io.millrace.tools.log;
 
 import io.millrace.broker.ControlContents;
-import io.millrace.broker.StoredFiles;
-import io.millrace.broker.log.LogFormatException;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.SegmentChangedException;
-import io.millrace.broker.log.SegmentName;
-import io.millrace.broker.log.SegmentReading;
-import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.broker.log.SegmentWalk;
-import io.millrace.broker.log.StoredBatch;
+import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.inspect.SegmentReader;
+import io.millrace.broker.log.inspect.SegmentReading;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.inspect.StoredBatch;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.segment.SegmentTruncatedException;
 import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
@@ -34,11 +34,11 @@ import picocli.CommandLine.Option;
       "Exit code 1 if something in the middle cannot be read."
     })
 final class DumpCommand implements Callable<Integer> {
-  private static final int LOOK_AT_OUTPUT_EVERY = 256;
+  private static final int OUTPUT_CHECK_INTERVAL = 256;
 
   private final CommandContext context;
 
-  @Mixin private StoredPlace place;
+  @Mixin private LogLocation place;
 
   @Option(
       names = "--annotate",
@@ -66,7 +66,7 @@ final class DumpCommand implements Callable<Integer> {
   private final Patience patience = LiveFiles.patience();
   private Path path;
   private DumpPrinter printer;
-  private boolean damaged;
+  private boolean corrupt;
   private long printed;
 
   DumpCommand(CommandContext context) {
@@ -97,7 +97,7 @@ final class DumpCommand implements Callable<Integer> {
     } finally {
       context.terminal().out().flush();
     }
-    return damaged ? ExitCodes.FAILED : ExitCodes.OK;
+    return corrupt ? ExitCodes.FAILED : ExitCodes.OK;
   }
 
   private void check() {
@@ -124,7 +124,7 @@ final class DumpCommand implements Callable<Integer> {
         dump(segments.get(i), newest);
       } catch (NoSuchFileException e) {
         context.progress().step(segments.get(i) + " was removed meanwhile");
-      } catch (SegmentChangedException e) {
+      } catch (SegmentTruncatedException e) {
         context.progress().step(segments.get(i) + " was cut meanwhile: " + e.getMessage());
       }
     }
@@ -138,8 +138,9 @@ final class DumpCommand implements Callable<Integer> {
   }
 
   private void dump(Path segment, boolean newest) throws IOException {
-    var reading = new SegmentReading(Pacer.NONE, ControlContents::logTimeOf, fromIndex, fromOffset);
-    try (SegmentWalk walk = SegmentWalk.open(LiveFiles.DISK, segment, reading)) {
+    var reading =
+        new SegmentReading(Throttler.NONE, ControlContents::logTimeOf, fromIndex, fromOffset);
+    try (SegmentReader walk = SegmentReader.open(LiveFiles.DISK, segment, reading)) {
       printer.segment(segment, walk);
       int attempt = 0;
       while (limit > 0) {
@@ -149,23 +150,23 @@ final class DumpCommand implements Callable<Integer> {
           if (isWanted(batch)) {
             printer.batch(batch, walk);
             limit--;
-            endIfNobodyReads();
+            stopIfOutputClosed();
           }
           continue;
         }
-        if (walk.stop() == SegmentWalk.Stop.END || walk.stop() == SegmentWalk.Stop.FOOT) {
+        if (walk.stop() == SegmentReader.Stop.END || walk.stop() == SegmentReader.Stop.FOOT) {
           return;
         }
         if (newest && patience.lookAgain(attempt++)) {
           walk.lookAgain();
           continue;
         }
-        boolean cutShort = newest && walk.stop() == SegmentWalk.Stop.SHORT;
+        boolean cutShort = newest && walk.stop() == SegmentReader.Stop.SHORT;
         long position = walk.position();
         String reason = walk.reason();
         boolean goesOn = walk.skip();
         printer.bad(position, goesOn ? walk.position() : walk.end(), reason);
-        damaged |= goesOn || !cutShort;
+        corrupt |= goesOn || !cutShort;
         if (!goesOn) {
           return;
         }
@@ -174,8 +175,8 @@ final class DumpCommand implements Callable<Integer> {
   }
 
   /** As with {@code log dump ... | head}: the rest would be read for nothing. */
-  private void endIfNobodyReads() {
-    if (++printed % LOOK_AT_OUTPUT_EVERY == 0 && context.terminal().out().checkError()) {
+  private void stopIfOutputClosed() {
+    if (++printed % OUTPUT_CHECK_INTERVAL == 0 && context.terminal().out().checkError()) {
       limit = 0;
     }
   }
@@ -201,7 +202,7 @@ final class DumpCommand implements Callable<Integer> {
     if (!copy.readable()) {
       throw new CommandException(path + " does not begin as a votes file");
     }
-    damaged = !copy.clean();
+    corrupt = !copy.clean();
     context.output().fields(VotesText.fields(copy));
   }
 }

@@ -1,13 +1,13 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.log.SegmentWalk;
-import io.millrace.broker.log.StoredBatch;
+import io.millrace.broker.log.inspect.SegmentReader;
+import io.millrace.broker.log.inspect.StoredBatch;
+import io.millrace.common.Header;
 import io.millrace.protocol.batch.BatchFields;
 import io.millrace.protocol.batch.BatchFields.Field;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.tools.cli.Output;
 import java.io.IOException;
@@ -47,7 +47,7 @@ final class DumpPrinter {
     this.records = records;
   }
 
-  void segment(Path segment, SegmentWalk walk) {
+  void segment(Path segment, SegmentReader walk) {
     boolean first = file == null;
     file = segment;
     if (form == Output.Format.table) {
@@ -68,7 +68,7 @@ final class DumpPrinter {
   }
 
   /** A good batch: the walk has computed its checksum. */
-  void batch(StoredBatch batch, SegmentWalk walk) throws IOException {
+  void batch(StoredBatch batch, SegmentReader walk) throws IOException {
     boolean control = batch.controlType() != StoredBatch.RECORDS;
     ByteBuffer bytes = control || annotate || records ? walk.read(batch, MAX_BATCH_BYTES) : null;
     ControlText content = control && bytes != null ? ControlText.of(bytes) : null;
@@ -223,9 +223,9 @@ final class DumpPrinter {
     }
   }
 
-  private static String headers(List<RecordHeader> headers) {
+  private static String headers(List<Header> headers) {
     var text = new StringBuilder();
-    for (RecordHeader header : headers) {
+    for (Header header : headers) {
       text.append("  ")
           .append(printable(header.key()))
           .append('=')

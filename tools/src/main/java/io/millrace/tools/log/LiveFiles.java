@@ -1,10 +1,10 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.StoredFiles;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.ReadOnlyDisk;
-import io.millrace.broker.log.SegmentName;
-import io.millrace.broker.log.SegmentVerifier.Patience;
+import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.ReadOnlyDisk;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.io.InterruptedIOException;

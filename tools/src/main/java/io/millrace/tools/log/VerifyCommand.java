@@ -2,14 +2,14 @@ package io.millrace.tools.log;
 
 import io.millrace.broker.ControlContents;
 import io.millrace.broker.ReplicaVerifier;
-import io.millrace.broker.StoredFiles;
-import io.millrace.broker.log.LogFormatException;
-import io.millrace.broker.log.LogReport;
-import io.millrace.broker.log.LogVerifier;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.RatePacer;
-import io.millrace.broker.log.SegmentVerifier;
-import io.millrace.broker.log.SegmentVerifier.Patience;
+import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.inspect.LogReport;
+import io.millrace.broker.log.inspect.LogVerifier;
+import io.millrace.broker.log.inspect.SegmentVerifier;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
@@ -42,7 +42,7 @@ final class VerifyCommand implements Callable<Integer> {
   private final Patience patience = LiveFiles.patience();
   private Path path;
 
-  @Mixin private StoredPlace place;
+  @Mixin private LogLocation place;
 
   @Option(
       names = "--rate",
@@ -77,10 +77,10 @@ final class VerifyCommand implements Callable<Integer> {
       progress.clear();
     }
     context.output().fields(result.fields());
-    return result.damages() == 0 ? ExitCodes.OK : ExitCodes.FAILED;
+    return result.errors() == 0 ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
-  private void verifySegment(VerifyResult result, Pacer pacer) throws IOException {
+  private void verifySegment(VerifyResult result, Throttler pacer) throws IOException {
     LogVerifier verifier =
         new LogVerifier(
             LiveFiles.DISK,
@@ -138,8 +138,9 @@ final class VerifyCommand implements Callable<Integer> {
     return bytes;
   }
 
-  private Pacer pacer(Progress progress, long total) {
-    Pacer rate = bytesPerSecond == null ? Pacer.NONE : RatePacer.ofSystem(bytesPerSecond);
+  private Throttler pacer(Progress progress, long total) {
+    Throttler rate =
+        bytesPerSecond == null ? Throttler.NONE : RateThrottler.ofSystem(bytesPerSecond);
     long[] done = new long[1];
     return bytes -> {
       rate.beforeRead(bytes);

@@ -1,10 +1,10 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.log.EpochTable;
-import io.millrace.broker.log.LogProblem;
-import io.millrace.broker.log.LogReport;
-import io.millrace.broker.log.SegmentReport;
-import io.millrace.broker.log.ValidRange;
+import io.millrace.broker.log.inspect.LogProblem;
+import io.millrace.broker.log.inspect.LogReport;
+import io.millrace.broker.log.inspect.SegmentReport;
+import io.millrace.broker.log.inspect.ValidRange;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import java.nio.file.Path;
@@ -31,7 +31,7 @@ final class VerifyResult {
               "readable"));
   private final Rows problems = new Rows(List.of("severity", "file", "problem"));
   private int logs;
-  private int damages;
+  private int errors;
   private int warnings;
   private Integer groups;
   private long batches;
@@ -50,8 +50,8 @@ final class VerifyResult {
 
   void add(List<LogProblem> all) {
     for (LogProblem problem : all) {
-      if (problem.isDamage()) {
-        damages++;
+      if (problem.isError()) {
+        errors++;
       } else {
         warnings++;
       }
@@ -66,8 +66,8 @@ final class VerifyResult {
     groups = count;
   }
 
-  int damages() {
-    return damages;
+  int errors() {
+    return errors;
   }
 
   private void add(Path directory, SegmentReport segment) {
@@ -88,10 +88,10 @@ final class VerifyResult {
   }
 
   private static String state(SegmentReport segment) {
-    if (!segment.bad().isEmpty()) {
-      return segment.isCutShort() ? "cut short" : "damaged";
+    if (!segment.corrupt().isEmpty()) {
+      return segment.hasTornTail() ? "cut short" : "damaged";
     }
-    return segment.foot() == null ? "open" : "closed";
+    return segment.footer() == null ? "open" : "closed";
   }
 
   /** From the first to the last, both included, as people count. */
@@ -119,15 +119,15 @@ final class VerifyResult {
     fields.put("batches", batches);
     fields.put("records", records);
     fields.put("bytes", bytes);
-    fields.put("damages", damages);
+    fields.put("damages", errors);
     fields.put("warnings", warnings);
     fields.put("verdict", verdict());
     return fields;
   }
 
   private String verdict() {
-    if (damages > 0) {
-      return "DAMAGED: " + Formats.count(damages, "problem");
+    if (errors > 0) {
+      return "DAMAGED: " + Formats.count(errors, "problem");
     }
     return warnings > 0 ? "ok, with " + Formats.count(warnings, "warning") : "ok";
   }

@@ -3,7 +3,7 @@ package io.millrace.tools.records;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
@@ -260,15 +260,15 @@ public final class ProduceCommand implements Callable<Integer> {
     }
   }
 
-  static List<RecordHeader> parseHeaders(List<String> texts) {
-    var parsed = new ArrayList<RecordHeader>();
+  static List<Header> parseHeaders(List<String> texts) {
+    var parsed = new ArrayList<Header>();
     for (String text : texts) {
       int equals = text.indexOf('=');
       if (equals < 1) {
         throw new UsageException("--header '" + text + "' is not KEY=VALUE");
       }
       parsed.add(
-          new RecordHeader(
+          new Header(
               text.substring(0, equals),
               text.substring(equals + 1).getBytes(StandardCharsets.UTF_8)));
     }

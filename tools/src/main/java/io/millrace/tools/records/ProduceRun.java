@@ -2,7 +2,7 @@ package io.millrace.tools.records;
 
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Throttler;
@@ -24,7 +24,7 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class ProduceRun {
   /** What the lines become. */
-  public record Target(String topic, Integer partition, List<RecordHeader> headers) {}
+  public record Target(String topic, Integer partition, List<Header> headers) {}
 
   /** After a flush only callbacks are left to run. */
   private static final Duration CALLBACK_LIMIT = Duration.ofSeconds(10);

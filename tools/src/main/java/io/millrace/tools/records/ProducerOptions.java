@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.protocol.batch.Compression;
+import io.millrace.common.Compression;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;

@@ -1,7 +1,7 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
@@ -107,7 +107,7 @@ public interface RecordFormat {
       };
     }
 
-    private static String headers(List<RecordHeader> headers) {
+    private static String headers(List<Header> headers) {
       return String.join(
           ",",
           headers.stream()
@@ -145,7 +145,7 @@ public interface RecordFormat {
       put(object, "value", record.value());
       if (!record.headers().isEmpty()) {
         var headers = new ArrayList<Map<String, Object>>();
-        for (RecordHeader header : record.headers()) {
+        for (Header header : record.headers()) {
           var one = new LinkedHashMap<String, Object>();
           one.put("key", header.key());
           put(one, "value", header.value());

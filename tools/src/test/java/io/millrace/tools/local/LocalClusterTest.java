@@ -3,11 +3,11 @@ package io.millrace.tools.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.DataDirectoryException;
-import io.millrace.broker.DirectoryLock;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.broker.datadir.DirectoryLock;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
@@ -312,7 +312,7 @@ class LocalClusterTest {
             (proxy, method, arguments) ->
                 method.getName().equals("usableBytes")
                     ? 0L
-                    : method.invoke(new DirectDisk(), arguments));
+                    : method.invoke(new LocalDisk(), arguments));
   }
 
   @Test

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import io.millrace.broker.DataDirectory;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.tools.TestTerminal;
@@ -253,9 +253,9 @@ class LogCommandTest {
   @Test
   void votesAreListedAndCompared() throws IOException {
     Path data = home.resolve("data");
-    DataDirectory.format(new DirectDisk(), data, "shop", 1, List.of(1));
+    DataDirectory.format(new LocalDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
-    try (HardStateStore votes = HardStateStore.open(new DirectDisk(), raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(new LocalDisk(), raft, 1)) {
       votes.saveVote("meta-shop", 7, "b1:0:0");
       votes.saveVote("t-x-0", 3, "");
     }
@@ -276,7 +276,7 @@ class LogCommandTest {
     StoredLog.writeTiny(log);
     Path file = segment(log, 0);
     byte[] content = Files.readAllBytes(file);
-    Files.write(file, NewerHead.of(content));
+    Files.write(file, NewerSegmentHeader.of(content));
     Map<Path, State> before = files(log);
 
     for (String command : List.of("dump", "verify")) {

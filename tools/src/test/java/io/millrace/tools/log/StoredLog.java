@@ -1,22 +1,22 @@
 package io.millrace.tools.log;
 
 import io.millrace.broker.ControlContents;
-import io.millrace.broker.log.DirectDisk;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.batch.RecordHeader;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -34,7 +34,7 @@ final class StoredLog implements AutoCloseable, LogListener {
   private StoredLog(Path directory, long segmentBytes) throws IOException {
     log =
         PartitionLog.open(
-            new DirectDisk(),
+            new LocalDisk(),
             directory,
             new LogIdentity("shop", TOPIC, 0),
             new LogConfig(FsyncPolicy.ALWAYS, 0, segmentBytes),
@@ -55,8 +55,7 @@ final class StoredLog implements AutoCloseable, LogListener {
           ControlBatch.encode(
               ControlType.TIME, TimeEntry.newBuilder().setLogTimeMillis(TIME).build()));
       BatchWriter plain = new BatchWriter(Compression.NONE, 1000);
-      plain.tryAppend(
-          TIME, bytes("anna"), bytes("bread"), List.of(new RecordHeader("shop", bytes("7"))));
+      plain.tryAppend(TIME, bytes("anna"), bytes("bread"), List.of(new Header("shop", bytes("7"))));
       plain.tryAppend(TIME + 5, null, bytes("salt\n"), List.of());
       log.append(1, plain.build(1001, (short) 0, 0));
       BatchWriter packed = new BatchWriter(Compression.ZSTD, 10_000);
@@ -81,7 +80,7 @@ final class StoredLog implements AutoCloseable, LogListener {
   }
 
   private void append(long term, ByteBuffer batch) throws IOException {
-    log.append(List.of(new LogEntry(log.lastIndex() + 1, term, batch)));
+    log.append(List.of(new BatchEntry(log.lastIndex() + 1, term, batch)));
   }
 
   private static byte[] bytes(String text) {
@@ -94,7 +93,7 @@ final class StoredLog implements AutoCloseable, LogListener {
   }
 
   @Override
-  public void lowerDurableMark(SyncMark mark) {}
+  public void lowerRecoveryPoint(RecoveryPoint mark) {}
 
   @Override
   public long logTimeOf(ByteBuffer timeBatch) {

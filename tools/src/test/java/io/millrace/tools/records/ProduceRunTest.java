@@ -9,8 +9,8 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.batch.RecordHeader;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Terminal;
@@ -106,7 +106,7 @@ class ProduceRunTest {
   private final ProduceRun run =
       new ProduceRun(
           producer,
-          new ProduceRun.Target("t", 4, List.of(new RecordHeader("h", new byte[] {1}))),
+          new ProduceRun.Target("t", 4, List.of(new Header("h", new byte[] {1}))),
           new KeyedLine.Parser(":"),
           0,
           1_000);

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.gson.JsonParser;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.protocol.batch.RecordHeader;
+import io.millrace.common.Header;
 import io.millrace.tools.cli.UsageException;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -21,7 +21,7 @@ class RecordFormatTest {
   }
 
   private static ConsumerRecord<byte[], byte[]> record(
-      byte[] key, byte[] value, RecordHeader... headers) {
+      byte[] key, byte[] value, Header... headers) {
     return new ConsumerRecord<>("orders", 3, 42, 1_700_000_000_000L, key, value, List.of(headers));
   }
 
@@ -55,11 +55,7 @@ class RecordFormatTest {
     assertThat(
             text(
                 "%T/%p:%o @%t\\t%k=%v [%h] 100%%",
-                record(
-                    bytes("k"),
-                    bytes("v"),
-                    new RecordHeader("a", bytes("1")),
-                    new RecordHeader("b", null))))
+                record(bytes("k"), bytes("v"), new Header("a", bytes("1")), new Header("b", null))))
         .isEqualTo("orders/3:42 @1700000000000\tk=v [a=1,b=] 100%\n");
   }
 
@@ -67,7 +63,7 @@ class RecordFormatTest {
   void json() throws IOException {
     assertThat(
             JsonParser.parseString(
-                text("json", record(bytes("k"), bytes("v\n"), new RecordHeader("a", bytes("1"))))))
+                text("json", record(bytes("k"), bytes("v\n"), new Header("a", bytes("1"))))))
         .isEqualTo(
             JsonParser.parseString(
                 """

@@ -1,7 +1,7 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;

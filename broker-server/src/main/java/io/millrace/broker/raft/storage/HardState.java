@@ -1,6 +1,6 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.StoredHealth;
 
 /**
@@ -23,7 +23,7 @@ public record HardState(
     String votedFor,
     StoredHealth health,
     String reason,
-    SyncMark recoveryPoint,
+    RecoveryPoint recoveryPoint,
     long syncFailedAfter,
     long corruptIndex,
     long lossPermittedFrom) {
@@ -36,8 +36,8 @@ public record HardState(
       new HardState(0, "", StoredHealth.STORED_OK, "", null, NO_FAILURE, 0, NO_LOSS);
 
   /** Nothing above this mark may be kept of the log; null = all may. */
-  public SyncMark failedAbove() {
-    return syncFailedAfter == NO_FAILURE ? null : new SyncMark(syncFailedAfter, 0, 0);
+  public RecoveryPoint failedAbove() {
+    return syncFailedAfter == NO_FAILURE ? null : new RecoveryPoint(syncFailedAfter, 0, 0);
   }
 
   HardState withVote(long newTerm, String newVotedFor) {
@@ -79,7 +79,7 @@ public record HardState(
         lossPermittedFrom);
   }
 
-  HardState withRecoveryPoint(SyncMark point) {
+  HardState withRecoveryPoint(RecoveryPoint point) {
     return new HardState(
         term, votedFor, health, reason, point, syncFailedAfter, corruptIndex, lossPermittedFrom);
   }

@@ -1,8 +1,8 @@
 package io.millrace.broker.raft.storage;
 
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskFile;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;

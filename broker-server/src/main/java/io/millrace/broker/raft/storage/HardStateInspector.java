@@ -1,11 +1,11 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskFile;
-import io.millrace.broker.log.LogProblem;
-import io.millrace.broker.log.LogProblem.Severity;
-import io.millrace.broker.log.SegmentVerifier.Patience;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.inspect.LogProblem;
+import io.millrace.broker.log.inspect.LogProblem.Severity;
+import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
 import io.millrace.broker.raft.message.GroupRecord;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -73,11 +73,12 @@ public final class HardStateInspector {
     }
 
     /** Returns a Raft group's stored recovery point, or null. */
-    public SyncMark recoveryPoint(String group) {
+    public RecoveryPoint recoveryPoint(String group) {
       GroupRecord record = preferred().latest().get(group);
       return record == null || record.getMarkIndex() == 0
           ? null
-          : new SyncMark(record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
+          : new RecoveryPoint(
+              record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
     }
   }
 
@@ -161,14 +162,15 @@ public final class HardStateInspector {
     }
     if (format != HardStateStore.FORMAT_VERSION) {
       problems.add(
-          new LogProblem(Severity.DAMAGE, file, "the file is missing or has an invalid header"));
+          new LogProblem(
+              Severity.CORRUPTION, file, "the file is missing or has an invalid header"));
       return new Copy(file, List.of(), 0, false, false);
     }
     Copy copy = read(disk, file);
     if (!copy.clean()) {
       problems.add(
           new LogProblem(
-              Severity.DAMAGE,
+              Severity.CORRUPTION,
               file,
               "invalid data follows "
                   + copy.records().size()

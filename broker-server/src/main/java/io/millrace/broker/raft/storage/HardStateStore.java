@@ -1,7 +1,7 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.StoredHealth;
 import java.io.IOException;
@@ -205,7 +205,7 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   /** Saves the recovery points of several logs together. */
-  public void saveRecoveryPoints(Map<String, SyncMark> points) throws IOException {
+  public void saveRecoveryPoints(Map<String, RecoveryPoint> points) throws IOException {
     saveRecoveryPoints(points.keySet(), points::get);
   }
 
@@ -215,7 +215,7 @@ public final class HardStateStore implements AutoCloseable {
    * @param pointOf evaluated under the store's lock. A value read earlier could overwrite a
    *     recovery point that a concurrent truncation has lowered.
    */
-  public void saveRecoveryPoints(Collection<String> groups, Function<String, SyncMark> pointOf)
+  public void saveRecoveryPoints(Collection<String> groups, Function<String, RecoveryPoint> pointOf)
       throws IOException {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     for (String group : groups) {
@@ -230,7 +230,7 @@ public final class HardStateStore implements AutoCloseable {
    * Records that a log fsync failed, so that entries after {@code point} are truncated even if a
    * later process finds them in the page cache. The lowest of several failures applies.
    */
-  public void saveSyncFailure(String group, SyncMark point) throws IOException {
+  public void saveSyncFailure(String group, RecoveryPoint point) throws IOException {
     await(
         change(group, state -> state.withRecoveryPoint(point).withSyncFailedAfter(point.index())));
   }
@@ -475,10 +475,10 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   private static HardState toState(GroupRecord record) {
-    SyncMark point =
+    RecoveryPoint point =
         record.getMarkIndex() == 0
             ? null
-            : new SyncMark(
+            : new RecoveryPoint(
                 record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
     return new HardState(
         record.getTerm(),

@@ -173,10 +173,10 @@ public final class SegmentLogStorage implements LogStorage {
 
   @Override
   public int appendEntries(List<LogEntry> entries) {
-    List<io.millrace.broker.log.LogEntry> batches = new ArrayList<>(entries.size());
+    List<io.millrace.broker.log.BatchEntry> batches = new ArrayList<>(entries.size());
     for (LogEntry entry : entries) {
       batches.add(
-          new io.millrace.broker.log.LogEntry(
+          new io.millrace.broker.log.BatchEntry(
               entry.getId().getIndex(), entry.getId().getTerm(), batchOf(entry)));
     }
     // Record configurations first, so that any checkpoint covering these entries includes them.

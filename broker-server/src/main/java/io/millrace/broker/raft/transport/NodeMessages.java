@@ -14,7 +14,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
 import java.util.function.Consumer;
 
 /**
@@ -82,7 +82,7 @@ public final class NodeMessages implements RaftMessageHandler {
       responder.accept(error(RaftError.EINVAL, refusal));
       return;
     }
-    if (!diskSpace.takesReplicated(request.getData().size())
+    if (!diskSpace.admitsReplicated(request.getData().size())
         && AppendEntriesGuard.hasRecords(request)) {
       // The leader tries again; appending until the disk is full would end the replica.
       responder.accept(error(RaftError.EBUSY, "the disk of " + self + " is full"));

@@ -1,9 +1,9 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.Pacer;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -39,7 +39,7 @@ final class EntryCopy {
   private final String group;
   private final RepairPeers peers;
   private final DiskSpace diskSpace;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final RefillStatus status;
   private long unsyncedBytes;
 
@@ -51,7 +51,7 @@ final class EntryCopy {
       String group,
       RepairPeers peers,
       DiskSpace diskSpace,
-      Pacer pacer,
+      Throttler pacer,
       RefillStatus status) {
     this.disk = disk;
     this.group = group;
@@ -110,7 +110,7 @@ final class EntryCopy {
   private void append(PartitionLog log, PeerLog source, long from, RepairPeers.Entries entries)
       throws IOException {
     int bytes = entries.batches().remaining();
-    log.append(parse(source, from, entries, log.logEnd()));
+    log.append(parse(source, from, entries, log.logEndOffset()));
     status.copied(bytes);
     unsyncedBytes += bytes;
     if (unsyncedBytes >= SYNC_BYTES) {
@@ -121,10 +121,10 @@ final class EntryCopy {
   }
 
   /** The entries of an answer; each one's checksum, length and offset are right. */
-  static List<LogEntry> parse(PeerLog source, long from, RepairPeers.Entries entries, long offset)
+  static List<BatchEntry> parse(PeerLog source, long from, RepairPeers.Entries entries, long offset)
       throws IOException {
     ByteBuffer bytes = entries.batches();
-    List<LogEntry> parsed = new ArrayList<>(entries.entries());
+    List<BatchEntry> parsed = new ArrayList<>(entries.entries());
     long next = offset;
     for (int i = 0; i < entries.entries(); i++) {
       int at = bytes.position();
@@ -143,7 +143,7 @@ final class EntryCopy {
             "it has offset " + BatchHeader.baseOffset(batch, 0) + " where " + next + " is next");
       }
       next = nextOffset(batch, next);
-      parsed.add(new LogEntry(from + i, BatchHeader.partitionLeaderEpoch(batch, 0), batch));
+      parsed.add(new BatchEntry(from + i, BatchHeader.partitionLeaderEpoch(batch, 0), batch));
       bytes.position(at + (int) size);
     }
     if (bytes.hasRemaining()) {

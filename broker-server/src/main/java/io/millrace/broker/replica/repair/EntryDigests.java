@@ -1,7 +1,7 @@
 package io.millrace.broker.replica.repair;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.StoredEntries;
+import io.millrace.broker.log.ReadableLog;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.EntriesDigest;
 import io.millrace.protocol.message.PartitionDigestsRequest;
@@ -26,7 +26,7 @@ final class EntryDigests {
 
   private EntryDigests() {}
 
-  static PartitionDigestsResponse of(StoredEntries log, PartitionDigestsRequest request)
+  static PartitionDigestsResponse of(ReadableLog log, PartitionDigestsRequest request)
       throws IOException {
     long rangeSize = Math.max(1, request.getEntriesEach());
     long index = Math.max(request.getFromIndex(), log.firstIndex());
@@ -48,7 +48,7 @@ final class EntryDigests {
 
   private record Range(EntriesDigest digest, long bytes) {}
 
-  private static Range digestRange(StoredEntries log, long first, long next) throws IOException {
+  private static Range digestRange(ReadableLog log, long first, long next) throws IOException {
     MessageDigest sha = sha256();
     ByteBuffer fields = ByteBuffer.allocate(FIELD_BYTES);
     EntriesDigest.Builder digest =

@@ -1,13 +1,13 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.DamagedLog;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.LogSalvage;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.SegmentName;
-import io.millrace.broker.log.SegmentRepair;
-import io.millrace.broker.log.StoredEntries;
+import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.repair.CorruptLog;
+import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -51,11 +51,11 @@ final class InPlaceRepair {
   private final LogListener listener;
   private final LogSalvage salvage;
   private final RangeRepair rangeRepair;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final RefillStatus status;
 
   /** What others may read while the log cannot be opened; written by the refill's thread. */
-  private volatile DamagedLog damagedLog;
+  private volatile CorruptLog damagedLog;
 
   private long damagedLogSuspect;
 
@@ -66,7 +66,7 @@ final class InPlaceRepair {
       LogListener listener,
       LogSalvage salvage,
       RangeRepair rangeRepair,
-      Pacer pacer,
+      Throttler pacer,
       RefillStatus status) {
     this.disk = disk;
     this.votes = votes;
@@ -175,7 +175,7 @@ final class InPlaceRepair {
         "{}: an operator gives up what stands from entry {} on", spec.name(), lost.firstIndex());
     for (long first : segments) {
       if (first >= lost.firstIndex()) {
-        salvage.setAsideFrom(first);
+        salvage.quarantineFrom(first);
         break;
       }
     }
@@ -254,7 +254,7 @@ final class InPlaceRepair {
     LOG.warn("{}: an operator gives up what stands before {}", spec.name(), begin);
     // First, so that the damaged entry that is spoken of is there whenever this ends.
     votes.saveCorruption(spec.groupId(), begin.firstIndex(), state.reason());
-    salvage.setAsideBefore(begin);
+    salvage.quarantineBefore(begin);
     return Outcome.CHANGED;
   }
 
@@ -268,7 +268,7 @@ final class InPlaceRepair {
 
   /** What could be kept now; null while nothing is known. Asks other brokers. */
   SalvagePlan plan(String step) throws IOException, InterruptedException {
-    DamagedLog damaged = damagedLog;
+    CorruptLog damaged = damagedLog;
     if (damaged == null) {
       return null;
     }
@@ -288,16 +288,16 @@ final class InPlaceRepair {
           first.baseOffset(),
           begin == null ? 0 : begin.baseOffset(),
           next,
-          damaged.logEnd());
+          damaged.logEndOffset());
     }
     return new SalvagePlan(
         step,
         damaged.gaps(),
         lost == null ? next : lost.firstIndex(),
-        lost == null ? damaged.logEnd() : lost.firstOffset(),
+        lost == null ? damaged.logEndOffset() : lost.firstOffset(),
         0,
         next,
-        damaged.logEnd());
+        damaged.logEndOffset());
   }
 
   // ---------------------------------------------------------------------------------- for others
@@ -306,19 +306,19 @@ final class InPlaceRepair {
   private void showToOthers(long index) throws IOException {
     if (damagedLog == null || damagedLogSuspect != index) {
       close();
-      damagedLog = DamagedLog.look(disk, spec.directory(), spec.identity(), listener, pacer, index);
+      damagedLog = CorruptLog.scan(disk, spec.directory(), spec.identity(), listener, pacer, index);
       damagedLogSuspect = index;
     }
   }
 
   /** The log as far as it can be read; null while it is not damaged. */
-  StoredEntries shown() {
+  ReadableLog shown() {
     return damagedLog;
   }
 
   /** Others read it no more. */
   void close() {
-    DamagedLog open = damagedLog;
+    CorruptLog open = damagedLog;
     damagedLog = null;
     if (open != null) {
       try {

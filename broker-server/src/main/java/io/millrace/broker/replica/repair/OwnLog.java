@@ -1,15 +1,15 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogDamagedException;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.LogSalvage;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -39,7 +39,7 @@ final class OwnLog {
   private final LogListener listener;
   private final LogSalvage salvage;
   private volatile PartitionLog log;
-  private SyncMark failedAbove;
+  private RecoveryPoint failedAbove;
 
   /**
    * @param failedAbove above this mark nothing may be kept, because an fsync failed; null = none
@@ -51,7 +51,7 @@ final class OwnLog {
       ReplicaSpec spec,
       LogListener listener,
       LogSalvage salvage,
-      SyncMark failedAbove) {
+      RecoveryPoint failedAbove) {
     this.disk = disk;
     this.votes = votes;
     this.spec = spec;
@@ -79,7 +79,7 @@ final class OwnLog {
     if (joins || state.health() == StoredHealth.STORED_SUSPECT) {
       try {
         log = open(new RecoveryHint(newestCheckpoint(), state.recoveryPoint(), true));
-      } catch (LogDamagedException e) {
+      } catch (CorruptLogException e) {
         if (!joins) {
           votes.saveHealth(
               spec.groupId(), StoredHealth.STORED_NO_VOTE, "damaged log: " + e.getMessage());
@@ -105,16 +105,16 @@ final class OwnLog {
 
   /** Before anything is moved: with the old mark in force what is gone would be damage again. */
   private void forgetMark() throws IOException {
-    listener.lowerDurableMark(new SyncMark(0, 0, 0));
+    listener.lowerRecoveryPoint(new RecoveryPoint(0, 0, 0));
   }
 
   /**
    * Opens a log that was repaired in place.
    *
-   * @throws LogDamagedException another place is damaged
+   * @throws CorruptLogException another place is damaged
    */
   void openRepaired(boolean bootChanged) throws IOException {
-    SyncMark mark = votes.state(spec.groupId()).recoveryPoint();
+    RecoveryPoint mark = votes.state(spec.groupId()).recoveryPoint();
     log = open(new RecoveryHint(newestCheckpoint(), mark, bootChanged));
   }
 
@@ -125,10 +125,12 @@ final class OwnLog {
       return PartitionLog.open(disk, spec.directory(), spec.identity(), config, hint, listener);
     } catch (LogFailedException e) {
       // What a checkpoint speaks of was on disk before it was, whatever marks are left.
-      SyncMark found = e.lastSynced();
+      RecoveryPoint found = e.lastSynced();
       long checkpoint = newestCheckpoint();
       rememberFailedSync(
-          found != null && found.index() >= checkpoint ? found : new SyncMark(checkpoint, 0, 0));
+          found != null && found.index() >= checkpoint
+              ? found
+              : new RecoveryPoint(checkpoint, 0, 0));
       throw e;
     }
   }
@@ -142,14 +144,14 @@ final class OwnLog {
   void setAsideFrom(long index) throws IOException {
     close();
     forgetMark();
-    salvage.setAsideFrom(index);
+    salvage.quarantineFrom(index);
     log = open(RecoveryHint.NONE);
   }
 
   /** Something failed while it was written: an fsync, perhaps. */
   void closeAfterFailure() {
-    if (log != null && log.writtenInDoubt()) {
-      rememberFailedSync(log.syncMark());
+    if (log != null && log.durabilityUnknown()) {
+      rememberFailedSync(log.recoveryPoint());
     }
     close();
   }
@@ -162,8 +164,8 @@ final class OwnLog {
         open.close();
       } catch (IOException e) {
         LOG.warn("{}: log not closed cleanly: {}", spec.name(), e.getMessage());
-        if (open.writtenInDoubt()) {
-          rememberFailedSync(open.syncMark());
+        if (open.durabilityUnknown()) {
+          rememberFailedSync(open.recoveryPoint());
         }
       }
     }
@@ -173,7 +175,7 @@ final class OwnLog {
    * An fsync failed: what is above a mark can be read, a later fsync would say nothing about it,
    * and so it must not be kept. The log's own note of that may not have been written.
    */
-  private void rememberFailedSync(SyncMark mark) {
+  private void rememberFailedSync(RecoveryPoint mark) {
     if (failedAbove == null || mark.index() < failedAbove.index()) {
       failedAbove = mark;
     }

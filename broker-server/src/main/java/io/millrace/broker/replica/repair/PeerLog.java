@@ -1,7 +1,7 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.EpochTable;
-import io.millrace.broker.log.SegmentRepair.Gap;
+import io.millrace.broker.log.repair.SegmentRepair.Gap;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.TermStart;
 import java.util.List;

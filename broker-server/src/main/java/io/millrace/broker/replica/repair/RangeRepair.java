@@ -1,14 +1,14 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
-import io.millrace.broker.log.LogEntry;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.SegmentName;
-import io.millrace.broker.log.SegmentRepair;
-import io.millrace.broker.log.SegmentRepair.Found;
-import io.millrace.broker.log.SegmentRepair.Gap;
+import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.repair.SegmentRepair.Gap;
+import io.millrace.broker.log.repair.SegmentRepair.Plan;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.protocol.message.ReplicaFetchRequest;
 import java.io.IOException;
@@ -51,7 +51,7 @@ final class RangeRepair {
 
   private final ReplicaSpec spec;
   private final SegmentRepair repair;
-  private final Pacer pacer;
+  private final Throttler pacer;
   private final RepairPeers peers;
   private final DiskSpace diskSpace;
   private final Supplier<TreeSet<Integer>> others;
@@ -63,7 +63,7 @@ final class RangeRepair {
       Disk disk,
       ReplicaSpec spec,
       LogListener listener,
-      Pacer pacer,
+      Throttler pacer,
       RepairPeers peers,
       DiskSpace diskSpace,
       Supplier<TreeSet<Integer>> others) {
@@ -108,19 +108,19 @@ final class RangeRepair {
 
   /** Whether the segment that has to hold an entry is whole. */
   boolean isWhole(long index) throws IOException {
-    Found found = repair.look(index);
-    return found != null && found.isWhole();
+    Plan found = repair.plan(index);
+    return found != null && found.isIntact();
   }
 
   /** Whether it is known how the segment begins that has to hold an entry. */
   boolean hasHead(long index) throws IOException {
-    Found found = repair.look(index);
-    return found != null && found.head() != null;
+    Plan found = repair.plan(index);
+    return found != null && found.header() != null;
   }
 
   /** The segment of an entry, also if it is gone and stood in front of all that are there. */
-  private Found look(long index, List<PeerLog> answers) throws IOException {
-    Found found = repair.look(index);
+  private Plan look(long index, List<PeerLog> answers) throws IOException {
+    Plan found = repair.plan(index);
     if (found != null) {
       return found;
     }
@@ -130,9 +130,9 @@ final class RangeRepair {
             .min(Comparator.comparingLong(PeerLog::firstIndex))
             .map(each -> new SegmentName(each.firstOffset(), each.firstIndex()))
             .orElse(FIRST);
-    found = repair.inFront(earliest);
+    found = repair.planMissingPrefix(earliest);
     // If nobody has more in front, it is not known what stood there: at most all.
-    return found != null ? found : repair.inFront(FIRST);
+    return found != null ? found : repair.planMissingPrefix(FIRST);
   }
 
   /**
@@ -143,16 +143,16 @@ final class RangeRepair {
   Result attempt(long index, boolean withoutSilent) throws IOException, InterruptedException {
     List<PeerLog> answers = peers.states(spec.name(), others.get());
     leaderThere = answers.stream().anyMatch(each -> each.present() && each.leader());
-    Found found = look(index, answers);
-    if (found == null || found.head() == null) {
+    Plan found = look(index, answers);
+    if (found == null || found.header() == null) {
       reason = "the segment of entry " + index + " is not there, or not even its begin";
       return Result.IMPOSSIBLE;
     }
-    if (found.isWhole()) {
+    if (found.isIntact()) {
       return Result.NOTHING_WRONG;
     }
     String wrong = "";
-    for (Found each : List.of(found, SegmentRepair.distrustAll(found))) {
+    for (Plan each : List.of(found, SegmentRepair.refetchAll(found))) {
       Map<Gap, PeerLog> sources = sourcesOf(each, answers);
       if (sources.size() == each.gaps().size() && each.isRepairable()) {
         if (!hasRoomFor(each)) {
@@ -181,7 +181,7 @@ final class RangeRepair {
   }
 
   /** It is written beside the old file; with less room left the whole broker would suffer. */
-  private boolean hasRoomFor(Found found) {
+  private boolean hasRoomFor(Plan found) {
     long size = found.report().fileBytes();
     long bytes = size == 0 ? spec.logConfig().segmentBytes() : size;
     return diskSpace.freeBytes() - bytes >= diskSpace.limits().criticalBytes();
@@ -199,8 +199,8 @@ final class RangeRepair {
    */
   Gap firstLost(long index) throws IOException, InterruptedException {
     List<PeerLog> answers = peers.states(spec.name(), others.get());
-    Found found = look(index, answers);
-    if (found == null || found.head() == null) {
+    Plan found = look(index, answers);
+    if (found == null || found.header() == null) {
       return null;
     }
     Map<Gap, PeerLog> sources = sourcesOf(found, answers);
@@ -209,7 +209,7 @@ final class RangeRepair {
         return gap;
       }
     }
-    return found.gaps().isEmpty() && !found.isWhole()
+    return found.gaps().isEmpty() && !found.isIntact()
         ? new Gap(found.nextIndex(), found.nextIndex(), found.nextOffset(), found.nextOffset())
         : null;
   }
@@ -221,13 +221,13 @@ final class RangeRepair {
    * @return null, or why it cannot be done
    */
   String endBefore(Gap lost) throws IOException, InterruptedException {
-    Found found =
-        repair.look(
+    Plan found =
+        repair.plan(
             lost.firstIndex() == lost.nextIndex() ? lost.firstIndex() - 1 : lost.firstIndex());
-    if (found == null || found.head() == null) {
+    if (found == null || found.header() == null) {
       return "the segment of entry " + lost.firstIndex() + " is not there";
     }
-    Found kept = SegmentRepair.endingBefore(found, lost);
+    Plan kept = SegmentRepair.endingBefore(found, lost);
     Map<Gap, PeerLog> sources = sourcesOf(kept, peers.states(spec.name(), others.get()));
     return sources.size() < kept.gaps().size()
         ? "no replica that answers has " + kept.gaps()
@@ -241,7 +241,7 @@ final class RangeRepair {
   }
 
   /** For each gap a replica that has the same entries and can read them, if there is one. */
-  private static Map<Gap, PeerLog> sourcesOf(Found found, List<PeerLog> answers) {
+  private static Map<Gap, PeerLog> sourcesOf(Plan found, List<PeerLog> answers) {
     Map<Gap, PeerLog> sources = new LinkedHashMap<>();
     long witness = found.witnessIndex();
     for (Gap gap : found.gaps()) {
@@ -257,14 +257,14 @@ final class RangeRepair {
   }
 
   /** Entries of the gaps, asked for in parts, one gap after the other. */
-  private final class Fetched implements SegmentRepair.Missing {
+  private final class Fetched implements SegmentRepair.EntrySource {
 
-    private final Found found;
+    private final Plan found;
     private final Map<Gap, PeerLog> sources;
-    private List<LogEntry> part = List.of();
+    private List<BatchEntry> part = List.of();
     private long nextOffset;
 
-    Fetched(Found found, Map<Gap, PeerLog> sources) {
+    Fetched(Plan found, Map<Gap, PeerLog> sources) {
       this.found = found;
       this.sources = sources;
     }
@@ -285,7 +285,7 @@ final class RangeRepair {
       if (part.isEmpty() || part.get(part.size() - 1).index() < index) {
         part = fetch(source, index);
       }
-      LogEntry entry = part.get((int) (index - part.get(0).index()));
+      BatchEntry entry = part.get((int) (index - part.get(0).index()));
       if (entry.term() != source.terms().termAt(index)) {
         throw new IOException(
             "entry " + index + " from broker " + source.broker() + " has term " + entry.term());
@@ -294,7 +294,7 @@ final class RangeRepair {
       return entry.batch().duplicate();
     }
 
-    private List<LogEntry> fetch(PeerLog source, long index)
+    private List<BatchEntry> fetch(PeerLog source, long index)
         throws IOException, InterruptedException {
       RepairPeers.Entries entries =
           peers.fetch(

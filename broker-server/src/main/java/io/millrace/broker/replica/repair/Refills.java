@@ -1,12 +1,12 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.LogSalvage;
-import io.millrace.broker.log.Pacer;
-import io.millrace.broker.log.RatePacer;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -42,7 +42,7 @@ public final class Refills implements AutoCloseable {
   private final HardStateStore votes;
   private final PeerNetwork network;
   private final DiskSpace diskSpace;
-  private final RatePacer rate;
+  private final RateThrottler rate;
   private final boolean bootChanged;
   private final long leaseNanos;
   private final ScheduledThreadPoolExecutor threads;
@@ -66,7 +66,7 @@ public final class Refills implements AutoCloseable {
     this.votes = votes;
     this.network = network;
     this.diskSpace = diskSpace;
-    this.rate = RatePacer.ofSystem(bytesPerSecond);
+    this.rate = RateThrottler.ofSystem(bytesPerSecond);
     this.bootChanged = bootChanged;
     this.leaseNanos = leaseNanos;
     AtomicInteger count = new AtomicInteger();
@@ -100,7 +100,7 @@ public final class Refills implements AutoCloseable {
    * @param refilled run on a thread of the refills when its health is OK again
    */
   public void begin(
-      ReplicaSpec spec, LogListener listener, SyncMark failedAbove, Runnable refilled) {
+      ReplicaSpec spec, LogListener listener, RecoveryPoint failedAbove, Runnable refilled) {
     RepairJob job =
         new RepairJob(
             disk,
@@ -136,9 +136,10 @@ public final class Refills implements AutoCloseable {
   /** Moves everything out of the way that a replica has, which does not run. */
   public void setAsideAll(ReplicaSpec spec, LogListener listener) throws IOException {
     // Before anything is moved: with the old mark in force what is gone would be damage.
-    listener.lowerDurableMark(new SyncMark(0, 0, 0));
+    listener.lowerRecoveryPoint(new RecoveryPoint(0, 0, 0));
     CheckpointStore.open(disk, spec.directory()).quarantineAbove(-1);
-    new LogSalvage(disk, spec.directory(), spec.identity(), listener, Pacer.NONE).setAsideFrom(0);
+    new LogSalvage(disk, spec.directory(), spec.identity(), listener, Throttler.NONE)
+        .quarantineFrom(0);
   }
 
   private void schedule(String name, RepairJob job, Runnable refilled, long delayMillis) {

@@ -1,16 +1,16 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogDamagedException;
-import io.millrace.broker.log.LogFormatException;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.LogSalvage;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RatePacer;
-import io.millrace.broker.log.StoredEntries;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -60,7 +60,7 @@ final class RepairJob {
   private final HardStateStore votes;
   private final ReplicaSpec spec;
   private final RepairPeers peers;
-  private final RatePacer rate;
+  private final RateThrottler rate;
   private final boolean bootChanged;
   private final LogSalvage salvage;
   private final OwnLog ownLog;
@@ -91,10 +91,10 @@ final class RepairJob {
       HardStateStore votes,
       ReplicaSpec spec,
       LogListener listener,
-      SyncMark failedAbove,
+      RecoveryPoint failedAbove,
       RepairPeers peers,
       DiskSpace diskSpace,
-      RatePacer rate,
+      RateThrottler rate,
       boolean bootChanged,
       long leaseNanos,
       Supplier<Collection<Integer>> holders) {
@@ -196,7 +196,7 @@ final class RepairJob {
   private long openRepaired(HardState state) throws IOException {
     try {
       ownLog.openRepaired(bootChanged);
-    } catch (LogDamagedException e) {
+    } catch (CorruptLogException e) {
       String why = "damaged log: " + e.getMessage();
       if (e.firstIndex() == state.corruptIndex()) {
         inPlaceRepair.copyInstead(why);
@@ -205,7 +205,8 @@ final class RepairJob {
       }
       return 0;
     }
-    if (ownLog.get().recovery().cutToMark() && spec.logConfig().fsync() != FsyncPolicy.ALWAYS) {
+    if (ownLog.get().recovery().truncatedAfterSyncFailure()
+        && spec.logConfig().fsync() != FsyncPolicy.ALWAYS) {
       votes.saveHealth(
           spec.groupId(), StoredHealth.STORED_SUSPECT, "an fsync failed, and the log was cut back");
       return 0;
@@ -224,7 +225,8 @@ final class RepairJob {
       PartitionLog log = ownLog.get();
       if (log != null) {
         long next = log.lastIndex() + 1;
-        return new SalvagePlan(stepText(), List.of(), next, log.logEnd(), 0, next, log.logEnd());
+        return new SalvagePlan(
+            stepText(), List.of(), next, log.logEndOffset(), 0, next, log.logEndOffset());
       }
       return inPlaceRepair.plan(stepText());
     } finally {
@@ -302,7 +304,7 @@ final class RepairJob {
     entryCopy.copyTo(log, source, source.lastIndex());
     entryCopy.takeCheckpoint(log, source);
     if (lossPermitted) {
-      salvage.giveUpBefore(log.firstIndex());
+      salvage.acceptLossBefore(log.firstIndex());
     }
     return true;
   }
@@ -311,7 +313,7 @@ final class RepairJob {
   private boolean goOnAsItIs() throws IOException {
     PartitionLog log = ownLog.get();
     CheckpointStore.open(disk, spec.directory()).quarantineAbove(log.lastIndex());
-    salvage.giveUpBefore(log.firstIndex());
+    salvage.acceptLossBefore(log.firstIndex());
     return true;
   }
 
@@ -319,7 +321,7 @@ final class RepairJob {
   private boolean isLossWithinLimit(ResyncPlanner.Choice choice) {
     long end;
     if (choice.complete()) {
-      end = ownLog.get().logEnd();
+      end = ownLog.get().logEndOffset();
     } else if (choice.source() != null && !choice.source().leader()) {
       end = choice.source().logEndOffset();
     } else {
@@ -390,7 +392,7 @@ final class RepairJob {
     PartitionLog log = ownLog.get();
     return log.lastIndex() < log.firstIndex()
         && log.firstIndex() == index
-        && log.logEnd() == offset;
+        && log.logEndOffset() == offset;
   }
 
   private void delete(Path aside) throws IOException {
@@ -406,7 +408,7 @@ final class RepairJob {
   private long finish() throws IOException {
     PartitionLog log = ownLog.get();
     log.sync();
-    SyncMark mark = log.syncMark();
+    RecoveryPoint mark = log.recoveryPoint();
     long lastTerm = own().lastTerm();
     long lastIndex = log.lastIndex();
     ownLog.close();
@@ -464,7 +466,7 @@ final class RepairJob {
   /** What others may copy, null while the log is not open. */
   ReplicaSource.Source asSource() {
     PartitionLog whole = ownLog.get();
-    StoredEntries open = whole != null ? whole : inPlaceRepair.shown();
+    ReadableLog open = whole != null ? whole : inPlaceRepair.shown();
     if (open == null) {
       return null;
     }

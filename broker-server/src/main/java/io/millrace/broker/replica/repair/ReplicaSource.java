@@ -1,10 +1,10 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.DamagedLog;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.EpochTable;
-import io.millrace.broker.log.SegmentRepair;
-import io.millrace.broker.log.StoredEntries;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.repair.CorruptLog;
+import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.protocol.message.EntryRange;
@@ -54,7 +54,7 @@ public final class ReplicaSource {
       boolean joining,
       long membersIndex,
       long membersTerm,
-      StoredEntries log,
+      ReadableLog log,
       boolean voting,
       boolean intact,
       long term,
@@ -92,7 +92,7 @@ public final class ReplicaSource {
     if (source == null) {
       return null;
     }
-    StoredEntries log = source.log();
+    ReadableLog log = source.log();
     // Include unwritten proposals: the requester may have acknowledged them before it stopped.
     long lastIndex = Math.max(source.lastIndex(), log.lastIndex());
     EpochTable terms = log.epochs();
@@ -114,15 +114,15 @@ public final class ReplicaSource {
                     // accurate only once an entry of this term is written locally.
                     && source.leaderTerm() == lastTerm)
             .setFirstIndex(log.firstIndex())
-            .setFirstOffset(log.logStart())
+            .setFirstOffset(log.logStartOffset())
             .setLastIndex(lastIndex)
-            .setLogEnd(log.logEnd())
+            .setLogEnd(log.logEndOffset())
             .setLastTerm(lastTerm);
     for (int i = 0; i < terms.size(); i++) {
       state.addTerms(
           TermStart.newBuilder().setTerm(terms.term(i)).setFirstIndex(terms.firstIndex(i)));
     }
-    if (log instanceof DamagedLog corrupt) {
+    if (log instanceof CorruptLog corrupt) {
       for (SegmentRepair.Gap gap : corrupt.gaps()) {
         state.addDamaged(
             EntryRange.newBuilder()
@@ -141,7 +141,7 @@ public final class ReplicaSource {
     if (source == null) {
       return null;
     }
-    StoredEntries log = source.log();
+    ReadableLog log = source.log();
     long from = request.getFromIndex();
     boolean continues =
         request.getPreviousTerm() == 0
@@ -201,7 +201,7 @@ public final class ReplicaSource {
     return new CheckpointPart(checkpoint.index(), all.length, ByteBuffer.wrap(all, from, length));
   }
 
-  private CachedCheckpoint checkpointFor(ReplicaCheckpointRequest request, StoredEntries log)
+  private CachedCheckpoint checkpointFor(ReplicaCheckpointRequest request, ReadableLog log)
       throws IOException {
     long wanted = request.getIndex();
     CachedCheckpoint kept;
@@ -232,7 +232,7 @@ public final class ReplicaSource {
     }
   }
 
-  private Checkpoint newestCheckpoint(StoredEntries log) throws IOException {
+  private Checkpoint newestCheckpoint(ReadableLog log) throws IOException {
     for (Checkpoint each : CheckpointStore.open(disk, log.directory()).checkpoints()) {
       if (matches(each, log)) {
         return each;
@@ -242,11 +242,11 @@ public final class ReplicaSource {
   }
 
   /** Returns whether the checkpoint's entry is in the log or immediately precedes it. */
-  static boolean matches(Checkpoint checkpoint, StoredEntries log) {
+  static boolean matches(Checkpoint checkpoint, ReadableLog log) {
     return matches(checkpoint.getIndex(), checkpoint.getTerm(), log);
   }
 
-  private static boolean matches(long index, long term, StoredEntries log) {
+  private static boolean matches(long index, long term, ReadableLog log) {
     return index == log.firstIndex() - 1 || log.termAt(index) == term;
   }
 
@@ -255,7 +255,7 @@ public final class ReplicaSource {
    *
    * @param newest that fits the log, null = none
    */
-  static long lastTerm(StoredEntries log, Checkpoint newest) {
+  static long lastTerm(ReadableLog log, Checkpoint newest) {
     long last = log.termAt(log.lastIndex());
     return last == 0 && newest != null && newest.getIndex() == log.lastIndex()
         ? newest.getTerm()

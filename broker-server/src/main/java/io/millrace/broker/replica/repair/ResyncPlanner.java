@@ -1,6 +1,6 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.EpochTable;
+import io.millrace.broker.log.segment.EpochTable;
 import java.util.Collection;
 import java.util.List;
 import java.util.TreeSet;
@@ -181,7 +181,7 @@ final class ResyncPlanner {
   static long lastCommonIndex(LocalLog local, PeerLog source) {
     long first = Math.max(local.firstIndex(), source.firstIndex());
     long last = Math.min(local.lastIndex(), source.lastIndex());
-    return local.terms().lastAgreement(source.terms(), first, last);
+    return local.terms().lastMatchingIndex(source.terms(), first, last);
   }
 
   /** True if the own log cannot be continued and has to begin anew where the source begins. */

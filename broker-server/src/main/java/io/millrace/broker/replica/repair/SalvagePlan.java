@@ -1,6 +1,6 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.SegmentRepair.Gap;
+import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import java.util.List;
 
 /**

@@ -1,13 +1,13 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.BadRange;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.LogDamagedException;
-import io.millrace.broker.log.LogFormatException;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RatePacer;
-import io.millrace.broker.log.SegmentReport;
-import io.millrace.broker.log.SegmentVerifier;
+import io.millrace.broker.log.inspect.CorruptRange;
+import io.millrace.broker.log.inspect.SegmentReport;
+import io.millrace.broker.log.inspect.SegmentVerifier;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.Replica;
 import java.io.IOException;
@@ -35,7 +35,7 @@ public final class Scrubber implements AutoCloseable {
   private final Disk disk;
   private final Supplier<Collection<Replica>> running;
   private final RaftSettings settings;
-  private final RatePacer pacer;
+  private final RateThrottler pacer;
   private final LongAdder checked = new LongAdder();
   private final LongAdder damaged = new LongAdder();
   private final Thread thread;
@@ -49,7 +49,7 @@ public final class Scrubber implements AutoCloseable {
     this.disk = disk;
     this.running = running;
     this.settings = settings;
-    this.pacer = RatePacer.ofSystem(settings.scrubBytesPerSecond());
+    this.pacer = RateThrottler.ofSystem(settings.scrubBytesPerSecond());
     thread = new Thread(this::run, "scrub-" + brokerId);
     thread.setDaemon(true);
     thread.start();
@@ -94,15 +94,15 @@ public final class Scrubber implements AutoCloseable {
   /** Null also if the segment has left the log, or cannot be looked at now. */
   private RuntimeException problemOf(Replica replica, Path segment) {
     try {
-      BadRange bad = damageIn(replica, segment);
+      CorruptRange bad = damageIn(replica, segment);
       // Once more: what is cut off or deleted in the middle of the reading looks like damage.
       return bad == null || damageIn(replica, segment) == null
           ? null
-          : new LogDamagedException(segment, bad.index(), bad.index(), false, bad.reason());
+          : new CorruptLogException(segment, bad.index(), bad.index(), false, bad.reason());
     } catch (LogFormatException e) {
       return e;
     } catch (NoSuchFileException e) {
-      return replica.log().missing(segment);
+      return replica.log().corruptionIfMissing(segment);
     } catch (IOException e) {
       if (!closed) {
         LOG.warn("{}: the scrub cannot read {}: {}", replica.name(), segment, e.getMessage());
@@ -112,14 +112,14 @@ public final class Scrubber implements AutoCloseable {
   }
 
   /** The first bad place that was on the device before it was read; null = none. */
-  private BadRange damageIn(Replica replica, Path segment) throws IOException {
+  private CorruptRange damageIn(Replica replica, Path segment) throws IOException {
     PartitionLog log = replica.log();
-    long synced = log.syncMark().index();
+    long synced = log.recoveryPoint().index();
     SegmentVerifier verifier = new SegmentVerifier(disk, this::beforeRead, replica::logTimeOf);
     SegmentReport report = verifier.verify(segment, SegmentVerifier.Patience.NONE);
     checked.add(report.fileBytes());
-    for (BadRange bad : report.bad()) {
-      if (bad.index() <= Math.min(synced, log.syncMark().index())
+    for (CorruptRange bad : report.corrupt()) {
+      if (bad.index() <= Math.min(synced, log.recoveryPoint().index())
           && bad.index() >= log.firstIndex()) {
         return bad;
       }

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.message.Checkpoint;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 class CheckpointStoreTest {
 
   @TempDir Path directory;
-  private final Disk disk = new DirectDisk();
+  private final Disk disk = new LocalDisk();
 
   @Test
   void theTwoNewestStayAndTheNewestComesFirst() throws IOException {

@@ -6,7 +6,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.option.RaftMetaStorageOptions;
-import io.millrace.broker.log.SimulatedDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.log.DirectDisk;
-import io.millrace.broker.log.Disk;
-import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -31,7 +31,7 @@ class HardStateStoreTest {
   private static final int BROKER = 1;
 
   @TempDir Path directory;
-  private final Disk disk = new DirectDisk();
+  private final Disk disk = new LocalDisk();
 
   @BeforeEach
   void create() throws IOException {
@@ -51,12 +51,12 @@ class HardStateStoreTest {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveVote("g1", 7, "b2:0:0");
       votes.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "cut below the sync mark");
-      votes.saveRecoveryPoints(Map.of("g1", new SyncMark(40, 1, 4096)));
+      votes.saveRecoveryPoints(Map.of("g1", new RecoveryPoint(40, 1, 4096)));
       votes.saveVote("g3", 1, "b1:0:0");
       votes.remove("g3");
-      votes.saveSyncFailure("g4", new SyncMark(0, 1, 300));
+      votes.saveSyncFailure("g4", new RecoveryPoint(0, 1, 300));
       votes.saveCorruption("g4", 12, "a flipped bit");
-      votes.saveSyncFailure("g5", new SyncMark(7, 1, 300));
+      votes.saveSyncFailure("g5", new RecoveryPoint(7, 1, 300));
       votes.clearSyncFailure("g5");
       votes.saveCorruption("g6", 3, "a flipped bit");
       votes.savePermittedLoss("g6", 0);
@@ -70,11 +70,18 @@ class HardStateStoreTest {
       assertThat(votes.state("g1"))
           .isEqualTo(
               new HardState(
-                  7, "b2:0:0", StoredHealth.STORED_OK, "", new SyncMark(40, 1, 4096), -1, 0, -1));
+                  7,
+                  "b2:0:0",
+                  StoredHealth.STORED_OK,
+                  "",
+                  new RecoveryPoint(40, 1, 4096),
+                  -1,
+                  0,
+                  -1));
       assertThat(votes.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
       assertThat(votes.state("g2").reason()).isEqualTo("cut below the sync mark");
       assertThat(votes.state("g3")).isEqualTo(HardState.NEW);
-      assertThat(votes.state("g4").failedAbove()).isEqualTo(new SyncMark(0, 0, 0));
+      assertThat(votes.state("g4").failedAbove()).isEqualTo(new RecoveryPoint(0, 0, 0));
       assertThat(votes.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
       assertThat(votes.state("g4").corruptIndex()).isEqualTo(12);
       assertThat(votes.state("g5").failedAbove()).isNull();
@@ -94,9 +101,9 @@ class HardStateStoreTest {
           List.of("g"),
           group -> {
             assertThat(Thread.holdsLock(votes)).isTrue();
-            return new SyncMark(50, 1, 0);
+            return new RecoveryPoint(50, 1, 0);
           });
-      assertThat(votes.state("g").recoveryPoint()).isEqualTo(new SyncMark(50, 1, 0));
+      assertThat(votes.state("g").recoveryPoint()).isEqualTo(new RecoveryPoint(50, 1, 0));
     }
   }
 
@@ -204,9 +211,9 @@ class HardStateStoreTest {
     SimulatedDisk bad = simulatedDisk();
     try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
       votes.saveVote("g", 1, "b1:0:0");
-      votes.saveRecoveryPoints(Map.of("g", new SyncMark(90, 1, 300)));
+      votes.saveRecoveryPoints(Map.of("g", new RecoveryPoint(90, 1, 300)));
       bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_A));
-      assertThatThrownBy(() -> votes.saveSyncFailure("g", new SyncMark(40, 1, 200)))
+      assertThatThrownBy(() -> votes.saveSyncFailure("g", new RecoveryPoint(40, 1, 200)))
           .isInstanceOf(IOException.class);
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_A));
       assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_SUSPECT, "a failed fsync"))

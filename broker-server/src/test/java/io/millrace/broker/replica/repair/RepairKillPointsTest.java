@@ -2,7 +2,7 @@ package io.millrace.broker.replica.repair;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.KillPoints;
+import io.millrace.broker.io.KillPoints;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;

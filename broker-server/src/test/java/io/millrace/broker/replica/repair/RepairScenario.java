@@ -4,21 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.DamagedLog;
-import io.millrace.broker.log.DiskSpace;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.KillPoints;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.KillPoints;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RatePacer;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SegmentRepair;
-import io.millrace.broker.log.SimulatedDisk;
-import io.millrace.broker.log.SyncMark;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.repair.CorruptLog;
+import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -153,7 +153,7 @@ final class RepairScenario implements KillPoints.Life {
 
   /** One peer was salvaged after the same corruption; the other never received the entries. */
   private LogPeers peersWithoutTheEntries() {
-    try (DamagedLog corrupt = inspectCorruption()) {
+    try (CorruptLog corrupt = inspectCorruption()) {
       lost = corrupt.gaps().get(0);
       return new LogPeers()
           .put(LEADER, shortLog(seed + 5, lost.firstIndex() - 1, false))
@@ -176,12 +176,12 @@ final class RepairScenario implements KillPoints.Life {
                 "", false, 0, 0, log, whole, whole, 8, 0, log.lastIndex(), failure -> {}));
   }
 
-  private DamagedLog inspectCorruption() throws IOException {
+  private CorruptLog inspectCorruption() throws IOException {
     List<Path> segments = List.copyOf(before.keySet());
     SimulatedDisk copy = new SimulatedDisk(seed + 4);
     copy.createDirectory(DIRECTORY);
     disk.allContent().forEach((path, content) -> copy.put(path, content.array()));
-    return DamagedLog.look(
+    return CorruptLog.scan(
         copy, DIRECTORY, IDENTITY, LogListener.NONE, bytes -> {}, indexOf(segments.get(1)));
   }
 
@@ -189,12 +189,12 @@ final class RepairScenario implements KillPoints.Life {
     return PartitionLog.open(on, DIRECTORY, IDENTITY, CONFIG, hint, LogListener.NONE);
   }
 
-  private LogEntry entry(long index, long term, long salt) {
+  private BatchEntry entry(long index, long term, long salt) {
     ByteBuffer batch =
         index % 7 == 0
             ? TestBatches.control(20, index + salt)
             : TestBatches.records(2, 150 + (int) (index % 5) * 40, index, seed + index + salt);
-    return new LogEntry(index, term, batch);
+    return new BatchEntry(index, term, batch);
   }
 
   private static long termOf(long index) {
@@ -234,13 +234,13 @@ final class RepairScenario implements KillPoints.Life {
           default -> 50;
         };
     int common = kind == Kind.OTHER_TAIL || kind == Kind.DIVERGED ? 33 : last;
-    SyncMark point;
+    RecoveryPoint point;
     try (PartitionLog log = openOn(disk, RecoveryHint.NONE)) {
       for (long index = 1; index <= last; index++) {
         log.append(
             List.of(index <= common ? entry(index, termOf(index), 0) : entry(index, 7, 1_000_000)));
       }
-      point = log.syncMark();
+      point = log.recoveryPoint();
     }
     CheckpointStore checkpoints = CheckpointStore.open(disk, DIRECTORY);
     for (long index : new long[] {5, 12}) {
@@ -352,7 +352,7 @@ final class RepairScenario implements KillPoints.Life {
             null,
             peers,
             new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
-            RatePacer.ofSystem(1L << 40),
+            RateThrottler.ofSystem(1L << 40),
             !disk.bootId().equals(bootAtSetUp),
             0,
             List::of);
@@ -376,8 +376,8 @@ final class RepairScenario implements KillPoints.Life {
     }
 
     @Override
-    public void lowerDurableMark(SyncMark point) throws IOException {
-      SyncMark stored = hardState.state(GROUP).recoveryPoint();
+    public void lowerRecoveryPoint(RecoveryPoint point) throws IOException {
+      RecoveryPoint stored = hardState.state(GROUP).recoveryPoint();
       if (stored != null && stored.index() > point.index()) {
         hardState.saveRecoveryPoints(Map.of(GROUP, point));
       }
@@ -426,7 +426,7 @@ final class RepairScenario implements KillPoints.Life {
         assertThat(log.read(index)).as("entry %d", index).isEqualTo(leader.read(index));
       }
       long next = last + 1;
-      log.append(List.of(new LogEntry(next, LEADER_TERM, TestBatches.records(1, 90, 1, 1))));
+      log.append(List.of(new BatchEntry(next, LEADER_TERM, TestBatches.records(1, 90, 1, 1))));
       assertThat(log.lastIndex()).isEqualTo(next);
     }
     checkNothingIsDestroyed();

@@ -3,15 +3,15 @@ package io.millrace.broker.replica.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogEntry;
-import io.millrace.broker.log.LogIdentity;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.SimulatedDisk;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.protocol.message.ReplicaCheckpointRequest;
@@ -125,7 +125,7 @@ class ReplicaSourceTest {
         .build();
   }
 
-  private static LogEntry entry(long index, long term) {
-    return new LogEntry(index, term, TestBatches.records(1, 100, index, index));
+  private static BatchEntry entry(long index, long term) {
+    return new BatchEntry(index, term, TestBatches.records(1, 100, index, index));
   }
 }

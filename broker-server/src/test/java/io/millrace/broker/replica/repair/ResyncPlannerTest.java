@@ -2,7 +2,7 @@ package io.millrace.broker.replica.repair;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.log.EpochTable;
+import io.millrace.broker.log.segment.EpochTable;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Arbitraries;

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.Compression;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;

@@ -1,0 +1,94 @@
+package io.millrace.broker.io;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(30)
+class RateThrottlerTest {
+
+  private long now = 1_000;
+  private final RateThrottler throttler =
+      new RateThrottler(1_000_000, () -> now, nanos -> now += nanos);
+
+  @Test
+  void manyReadsTakeTheTimeOfTheirBytes() throws IOException {
+    for (int i = 0; i < 100; i++) {
+      throttler.beforeRead(50_000);
+    }
+    // The first read waits for nothing, so it is that of 99.
+    assertThat(now - 1_000).isEqualTo(99L * 50_000_000);
+  }
+
+  @Test
+  void idleTimeIsNotMadeUpFor() throws IOException {
+    throttler.beforeRead(1);
+    now += 60_000_000_000L;
+    long start = now;
+    throttler.beforeRead(1_000_000);
+    assertThat(now).isEqualTo(start);
+    throttler.beforeRead(1);
+    assertThat(now - start).isEqualTo(1_000_000_000L);
+  }
+
+  @Test
+  void nobodyWaitsForWhatIsOver() throws IOException {
+    long start = now;
+    throttler.await(1_000_000_000L, () -> false);
+    throttler.await(1, () -> now - start >= 2_000_000_000L);
+    assertThat(now - start).isBetween(2_000_000_000L, 2_100_000_000L);
+  }
+
+  /** Two that want the same bytes per second get half of them each. */
+  @Test
+  void allUsersTogetherKeepToTheRate() throws Exception {
+    long perSecond = 10_000_000;
+    RateThrottler shared = RateThrottler.ofSystem(perSecond);
+    ExecutorService threads = Executors.newFixedThreadPool(2);
+    long start = System.nanoTime();
+    List<Future<?>> users = new ArrayList<>();
+    for (int user = 0; user < 2; user++) {
+      users.add(
+          threads.submit(
+              () -> {
+                for (int i = 0; i < 10; i++) {
+                  shared.await(100_000, () -> false);
+                }
+                return null;
+              }));
+    }
+    for (Future<?> user : users) {
+      user.get(10, TimeUnit.SECONDS);
+    }
+    threads.shutdown();
+    // The first one waits for nothing.
+    assertThat(System.nanoTime() - start)
+        .isGreaterThanOrEqualTo(19 * 100_000L * 1_000_000_000L / perSecond);
+  }
+
+  @Test
+  void anInterruptEndsTheReading() throws IOException {
+    RateThrottler interrupted =
+        new RateThrottler(
+            1,
+            () -> 0,
+            nanos -> {
+              throw new InterruptedException();
+            });
+    interrupted.beforeRead(1);
+    assertThatThrownBy(() -> interrupted.beforeRead(1)).isInstanceOf(InterruptedIOException.class);
+    assertThat(Thread.interrupted()).isTrue();
+    assertThatThrownBy(() -> new RateThrottler(0, () -> 0, nanos -> {}))
+        .hasMessage("bytesPerSecond is 0, must be positive");
+  }
+}

@@ -1,0 +1,220 @@
+package io.millrace.broker.log.repair;
+
+import static io.millrace.broker.log.TestBatches.records;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogFailedException;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogScript;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.SegmentName;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** What is kept of a damaged log, and that nothing of the rest is destroyed. */
+@Timeout(60)
+class LogSalvageTest {
+
+  private static final Path DIRECTORY = LogScript.DIRECTORY;
+  private static final int ENTRIES = 100;
+
+  private SimulatedDisk disk = new SimulatedDisk(1);
+  private final List<ByteBuffer> written = new ArrayList<>();
+
+  @BeforeEach
+  void write() throws IOException {
+    try (PartitionLog log = open()) {
+      for (long index = 1; index <= ENTRIES; index++) {
+        log.append(List.of(new BatchEntry(index, 1 + index / 40, records(2, 200, index, index))));
+      }
+      for (long index = 1; index <= ENTRIES; index++) {
+        written.add(log.read(index));
+      }
+      assertThat(log.segmentCount()).isGreaterThan(4);
+    }
+  }
+
+  private PartitionLog open() throws IOException {
+    return PartitionLog.open(
+        disk,
+        DIRECTORY,
+        LogScript.IDENTITY,
+        new LogConfig(FsyncPolicy.OS, 0, 4096),
+        RecoveryHint.NONE,
+        LogListener.NONE);
+  }
+
+  private LogSalvage salvage() {
+    return new LogSalvage(disk, DIRECTORY, LogScript.IDENTITY, LogListener.NONE, Throttler.NONE);
+  }
+
+  private List<Path> segments() {
+    return disk.allContent().keySet().stream()
+        .filter(path -> path.getParent().equals(DIRECTORY) && SegmentName.parse(path) != null)
+        .filter(SegmentName::isLog)
+        .sorted()
+        .toList();
+  }
+
+  private void assertKeeps(long last) throws IOException {
+    try (PartitionLog log = open()) {
+      assertThat(log.lastIndex()).isEqualTo(last);
+      for (long index = 1; index <= last; index++) {
+        assertThat(log.read(index)).isEqualTo(written.get((int) index - 1));
+      }
+      long next = last + 1;
+      log.append(List.of(new BatchEntry(next, 9, records(1, 100, 1, 1))));
+      assertThat(log.lastIndex()).isEqualTo(next);
+    }
+  }
+
+  @Test
+  void aWholeLogKeepsEverything() throws IOException {
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).isNull();
+    assertKeeps(ENTRIES);
+  }
+
+  @Test
+  void fromTheFirstDamagedSegmentOnAllIsSetAside() throws IOException {
+    List<Path> segments = segments();
+    Path corrupt = segments.get(2);
+    long first = SegmentName.parse(corrupt).firstIndex();
+    disk.flip(corrupt, 2000, 3);
+    Map<Path, ByteBuffer> before = disk.allContent();
+
+    LogSalvage.Result result = salvage().run(LogSalvage.ALL_SYNCED);
+
+    assertThat(result.reason()).contains(corrupt.getFileName().toString()).contains("checksum");
+    assertThat(result.quarantined()).hasSize(segments.size() - 2);
+    for (Path moved : result.quarantined()) {
+      assertThat(disk.allContent().get(moved))
+          .isEqualTo(before.get(DIRECTORY.resolve(moved.getFileName())));
+    }
+    assertKeeps(first - 1);
+  }
+
+  @Test
+  void aMissingSegmentEndsTheLog() throws IOException {
+    Path missing = segments().get(1);
+    disk.lose(missing);
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("does not go on");
+    assertKeeps(SegmentName.parse(missing).firstIndex() - 1);
+  }
+
+  /** Base offset and term lie outside a batch's checksum; the chain in the footer covers them. */
+  @Test
+  void aChangedHeaderIsFoundByTheFooter() throws IOException {
+    Path corrupt = segments().get(1);
+    long first = SegmentName.parse(corrupt).firstIndex();
+    ByteBuffer content = ByteBuffer.wrap(disk.content(corrupt));
+    int head = content.getInt(8) + 12;
+    disk.flip(corrupt, head + 15, 7); // The last byte of the first batch's term: 1 becomes 129.
+    LogSalvage.Result result = salvage().run(LogSalvage.ALL_SYNCED);
+    assertThat(result.reason()).contains(corrupt.getFileName().toString());
+    assertKeeps(first - 1);
+  }
+
+  @Test
+  void aTornLastSegmentGoesAsAWhole() throws IOException {
+    Path last = segments().get(segments().size() - 1);
+    disk.flip(last, disk.content(last).length - 5, 1);
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
+        .contains(last.getFileName().toString());
+    assertKeeps(SegmentName.parse(last).firstIndex() - 1);
+  }
+
+  /** What it can read there may be in the page cache only, and no later fsync tells. */
+  @Test
+  void whatAFailedFsyncCoveredIsNotKept() throws IOException {
+    long synced;
+    try (PartitionLog log = open()) {
+      synced = log.recoveryPoint().index();
+      for (int i = 1; i <= 20; i++) {
+        log.append(List.of(new BatchEntry(ENTRIES + i, 9, records(2, 200, i, i))));
+      }
+      disk.failSync(1);
+      assertThatThrownBy(log::sync).isInstanceOf(LogFailedException.class);
+    }
+    assertThat(synced).isEqualTo(ENTRIES);
+    long first = SegmentName.parse(segments().get(0)).firstIndex();
+    for (Path segment : segments()) {
+      long begin = SegmentName.parse(segment).firstIndex();
+      first = begin <= synced ? begin : first;
+    }
+
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("whose fsync failed");
+    assertKeeps(first - 1);
+  }
+
+  /** The note of it could not be written, and the owner knows. */
+  @Test
+  void whatTheOwnerKnowsToBeInDoubtIsNotKept() throws IOException {
+    List<Path> segments = segments();
+    long first = SegmentName.parse(segments.get(2)).firstIndex();
+    LogSalvage.Result result = salvage().run(first + 1);
+    assertThat(result.reason()).contains("whose fsync failed");
+    assertThat(result.quarantined()).hasSize(segments.size() - 2);
+    assertKeeps(first - 1);
+  }
+
+  @Test
+  void entriesThatNobodyElseHasAreSetAsideFromTheirSegmentOn() throws IOException {
+    List<Path> segments = segments();
+    long first = SegmentName.parse(segments.get(3)).firstIndex();
+    assertThat(salvage().quarantineFrom(first + 1)).hasSize(segments.size() - 3);
+    assertKeeps(first - 1);
+  }
+
+  @Test
+  void anotherLogIsRefusedAndLeftAlone() {
+    Map<Path, ByteBuffer> before = disk.allContent();
+    LogIdentity other =
+        new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
+    assertThatThrownBy(
+            () ->
+                new LogSalvage(disk, DIRECTORY, other, LogListener.NONE, Throttler.NONE)
+                    .run(LogSalvage.ALL_SYNCED))
+        .isInstanceOf(LogFormatException.class);
+    assertThat(disk.allContent()).isEqualTo(before);
+  }
+
+  /** Killed before every single operation, it can be used again and comes to the same end. */
+  @Test
+  void aCrashOnTheWayCostsNothing() throws IOException {
+    Path corrupt = segments().get(2);
+    long first = SegmentName.parse(corrupt).firstIndex();
+    for (int operations = 1; ; operations++) {
+      disk = new SimulatedDisk(operations);
+      written.clear();
+      write();
+      disk.flip(corrupt, 2000, 3);
+      disk.killAfter(operations);
+      try {
+        salvage().run(LogSalvage.ALL_SYNCED);
+        assertThat(operations).as("operations of a salvage").isGreaterThan(10);
+        return;
+      } catch (IOException killed) {
+        assertThat(disk.isDead()).isTrue();
+        disk.restart();
+        salvage().run(LogSalvage.ALL_SYNCED);
+        assertKeeps(first - 1);
+      }
+    }
+  }
+}

@@ -1,0 +1,238 @@
+package io.millrace.broker.replica;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.KillPoints;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.SmallHardState;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Deaths while a data directory is made or used, and while a replica's directory comes or goes. */
+@Timeout(120)
+class DirectoryKillPointsTest {
+
+  private static final String CLUSTER = "c1";
+
+  /** Locks are the operating system's, so they need a real place. */
+  @TempDir Path data;
+
+  @Test
+  void everyPointOfAFormatAndOfARun() {
+    assertThat(KillPoints.everywhere("data directory", 1, DataLife::new)).isGreaterThan(100);
+  }
+
+  /** Formats, runs, writes, stops; and must know after each death what may be lost. */
+  private final class DataLife implements KillPoints.Life {
+
+    private final SimulatedDisk disk;
+    private DataDirectory open;
+    private LocalBroker identity;
+
+    /** Boot in which something was written that nobody has judged since; null = none. */
+    private String writtenInBoot;
+
+    DataLife(long seed) {
+      disk = new SimulatedDisk(seed);
+    }
+
+    @Override
+    public SimulatedDisk disk() {
+      return disk;
+    }
+
+    @Override
+    public void work() throws Exception {
+      format();
+      run();
+      run();
+    }
+
+    private void format() {
+      if (!DataDirectory.isFormatted(disk, data)) {
+        assertThat(identity).as("a format that was answered is not forgotten").isNull();
+        DataDirectory.format(disk, data, CLUSTER, 1, List.of(1));
+      }
+    }
+
+    private void run() throws IOException {
+      openAndJudge();
+      try (DiskFile file = disk.open(data.resolve("some-data"), true)) {
+        file.write(ByteBuffer.allocate(10), 0);
+      }
+      stop();
+    }
+
+    private void stop() {
+      // All is on disk by now, so the mark may be found or not.
+      writtenInBoot = null;
+      open.closeCleanly();
+      open = null;
+    }
+
+    private void openAndJudge() {
+      open = DataDirectory.open(disk, data, 1, CLUSTER);
+      assertThat(identity).isIn(null, open.identity());
+      identity = open.identity();
+      if (writtenInBoot != null && !writtenInBoot.equals(disk.bootId())) {
+        assertThat(open.unsyncedBytesMayBeLost()).as("power was lost under a run").isTrue();
+      }
+      open.markRecovered();
+      writtenInBoot = disk.bootId();
+    }
+
+    @Override
+    public void died() {
+      if (open != null) {
+        open.close();
+        open = null;
+      }
+    }
+
+    @Override
+    public void start() {
+      format();
+      openAndJudge();
+    }
+
+    @Override
+    public void check() throws Exception {
+      HardStateStore votes = HardStateStore.open(disk, open.raft(), 1);
+      votes.saveVote("g", 1, "");
+      votes.close();
+      stop();
+      run();
+      assertThat(DataDirectory.clusterOf(disk, data)).isEqualTo(CLUSTER);
+    }
+  }
+
+  @Test
+  void everyPointOfAReplicaThatComesAndGoes() {
+    long points = 0;
+    for (long seed = 1; seed <= 10; seed++) {
+      points += KillPoints.everywhere("replica directory", seed, ReplicaDirectoryLife::new);
+    }
+    assertThat(points).isGreaterThan(500);
+  }
+
+  /** As the reconciler does it: each step again until it is done, and never back. */
+  private static final class ReplicaDirectoryLife implements KillPoints.Life {
+
+    private static final Path TOPICS = Path.of("/data/topics");
+    private static final Path RAFT = Path.of("/data/raft");
+
+    private enum Known {
+      NOTHING,
+      CREATED,
+      DELETED
+    }
+
+    private final ReplicaId id = new ReplicaId(new UUID(1, 2), 0, 0);
+    private final ReplicaId other = new ReplicaId(new UUID(1, 3), 0, 0);
+    private final SimulatedDisk disk;
+    private final ReplicaDirectories directories;
+    private HardStateStore votes;
+    private Known known = Known.NOTHING;
+
+    ReplicaDirectoryLife(long seed) {
+      disk = new SimulatedDisk(seed);
+      directories = new ReplicaDirectories(disk, TOPICS, CLUSTER, new UUID(3, 4));
+      try {
+        disk.createDirectory(TOPICS);
+        disk.createDirectory(RAFT);
+        SmallHardState.create(disk, RAFT);
+        directories.create(other);
+      } catch (IOException e) {
+        throw new AssertionError(e);
+      }
+    }
+
+    @Override
+    public SimulatedDisk disk() {
+      return disk;
+    }
+
+    @Override
+    public void work() throws Exception {
+      votes = SmallHardState.open(disk, RAFT);
+      create();
+      delete();
+    }
+
+    private void create() throws IOException {
+      directories.create(id);
+      known = Known.CREATED;
+      votes.saveVote(id.groupName(), 0, "");
+      for (String name : List.of("a.log", "b.log", "aside-1/c.log")) {
+        Path file = directories.of(id).resolve(name);
+        disk.createDirectory(file.getParent());
+        try (DiskFile open = disk.open(file, true)) {
+          open.write(ByteBuffer.allocate(100), 0);
+          open.sync();
+        }
+        disk.syncDirectory(file.getParent());
+      }
+    }
+
+    private void delete() throws IOException {
+      directories.quarantine(id);
+      votes.remove(id.groupName());
+      known = Known.DELETED;
+      directories.deleteAll(id);
+    }
+
+    @Override
+    public void died() {
+      if (votes != null) {
+        try {
+          votes.close();
+        } catch (IOException e) {
+          assertThat(disk.isDead()).as("votes failed alive: %s", e).isTrue();
+        }
+        votes = null;
+      }
+    }
+
+    @Override
+    public void start() throws IOException {
+      votes = SmallHardState.open(disk, RAFT);
+      DirectoryState state = directories.state(id);
+      assertThat(state).isNotEqualTo(DirectoryState.FOREIGN);
+      switch (known) {
+        case NOTHING -> directories.create(id);
+        case CREATED -> {
+          if (state == DirectoryState.MISSING) {
+            // Only a deletion that had begun.
+            assertThat(disk.list(TOPICS)).anyMatch(path -> path.toString().contains("aside-"));
+          } else {
+            assertThat(state).isEqualTo(DirectoryState.PRESENT);
+          }
+        }
+        case DELETED -> assertThat(state).isEqualTo(DirectoryState.MISSING);
+      }
+      delete();
+    }
+
+    @Override
+    public void check() throws IOException {
+      assertThat(votes.contains(id.groupName())).isFalse();
+      assertThat(disk.list(TOPICS)).containsExactly(directories.of(other));
+      assertThat(directories.state(other)).isEqualTo(DirectoryState.PRESENT);
+      assertThat(disk.allContent().keySet())
+          .as("nothing of it is left")
+          .noneMatch(path -> path.toString().contains(id.topicId().toString()));
+    }
+  }
+}

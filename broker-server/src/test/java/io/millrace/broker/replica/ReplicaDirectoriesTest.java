@@ -1,0 +1,76 @@
+package io.millrace.broker.replica;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.io.SimulatedDisk;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.UUID;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Whose a directory is, also when its note of that has rotted. */
+@Timeout(30)
+class ReplicaDirectoriesTest {
+
+  private static final Path TOPICS = Path.of("/data/topics");
+
+  private final SimulatedDisk disk = new SimulatedDisk(1);
+  private final ReplicaDirectories directories =
+      new ReplicaDirectories(disk, TOPICS, "shop", new UUID(3, 4));
+  private final ReplicaId id = new ReplicaId(new UUID(1, 2), 0, 3);
+  private Path idFile;
+
+  @BeforeEach
+  void create() throws IOException {
+    disk.createDirectory(TOPICS);
+    directories.create(id);
+    idFile = directories.of(id).resolve("replica.id");
+  }
+
+  @Test
+  void itSaysWhoseItIs() throws IOException {
+    assertThat(directories.state(id)).isEqualTo(DirectoryState.PRESENT);
+    assertThat(directories.state(new ReplicaId(id.topicId(), 0, 2)))
+        .isEqualTo(DirectoryState.FOREIGN);
+    assertThat(directories.all()).containsExactly(id);
+  }
+
+  /** Its topic is deleted while it is leaving: nobody else will ever look for what is left. */
+  @Test
+  void aDeletionGoesOnWithWhatAnEarlierOneBegan() throws IOException {
+    disk.killAfter(3);
+    assertThatThrownBy(
+            () -> {
+              directories.markForDeletion(id);
+              directories.deleteMarked(id);
+            })
+        .isInstanceOf(IOException.class);
+    disk.restart();
+    assertThat(directories.state(id)).isEqualTo(DirectoryState.MISSING);
+    assertThat(disk.list(TOPICS)).isNotEmpty();
+    directories.deleteAll(id);
+    assertThat(disk.list(TOPICS)).isEmpty();
+  }
+
+  /** It is not known whose it is, which is not the same as known to be another's. */
+  @Test
+  void withAFlippedBitOrCutItSaysNothing() throws IOException {
+    byte[] good = disk.content(idFile);
+    for (int at = 0; at < good.length - 1; at++) {
+      byte[] flipped = good.clone();
+      flipped[at] ^= 2;
+      disk.put(idFile, flipped);
+      assertThat(directories.state(id)).as("byte %d", at).isEqualTo(DirectoryState.EMPTY);
+      disk.put(idFile, Arrays.copyOf(good, at));
+      assertThat(directories.state(id)).as("cut to %d", at).isEqualTo(DirectoryState.EMPTY);
+    }
+    directories.create(id);
+    assertThat(directories.state(id)).isEqualTo(DirectoryState.PRESENT);
+  }
+}
