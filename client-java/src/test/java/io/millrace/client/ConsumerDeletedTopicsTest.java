@@ -12,7 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Topics that are deleted, and made again, while a group works on them. */
+/** Tests topics that are deleted or recreated while a group consumes them. */
 class ConsumerDeletedTopicsTest extends ConsumerFixture {
 
   private int heldByTheMember() {
@@ -21,7 +21,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   }
 
   @Test
-  void nothingOfADeletedTopicIsHeldAndCloseDoesNotWaitForIt() {
+  void deletedTopicIsDroppedAndDoesNotDelayClose() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one", "t").withAckMode(AckMode.MANUAL));
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
@@ -41,14 +41,14 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   }
 
   @Test
-  void aTopicThatIsMadeAgainIsAnotherOne() {
+  void recreatedTopicIsConsumedAsANewTopic() {
     produce("one", 0, 0, 3);
     Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
     List<ConsumerRecord<byte[], byte[]>> old = new ArrayList<>();
     await().until(() -> old.addAll(consumer.poll(10)) && old.size() == 3);
     cluster.deleteTopic("one");
     cluster.createTopic("one", 1);
-    // By a client that has not known the deleted one.
+    // Use a client that has no metadata for the deleted topic.
     try (Producer producer = other().producer(new ProducerConfig())) {
       producer.send(Records.to("one", 0, "v3"));
       producer.send(Records.to("one", 0, "v4"));

@@ -36,11 +36,11 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** What becomes of records whose handler throws. */
+/** Tests the failure policy with a handler. */
 class ConsumerFailuresTest extends ConsumerFixture {
 
   @Test
-  void retriesInPlaceThenRetryTopicsThenTheDeadLetterWithItsHistory() {
+  void retriesInPlaceThenInRetryTopicsThenDeadLetters() {
     produceKeyed("one", "a1", "b1");
     AtomicInteger calls = new AtomicInteger();
     Consumer consumer =
@@ -83,7 +83,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void aRecordIsCommittedOnlyAfterItsDeadLetterHasAReceipt() {
+  void commitsOnlyAfterTheDeadLetterIsAcknowledged() {
     produceKeyed("one", "a1");
     AtomicBoolean down = new AtomicBoolean(true);
     Consumer consumer =
@@ -105,7 +105,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void aClosedConsumerTriesNothingAnyMoreAndLeavesNothingBehind() {
+  void closedConsumerStopsRetryingAndIsGarbageCollected() {
     produceKeyed("one", "a1");
     cluster.script(
         (broker, kind, request) ->
@@ -119,7 +119,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             });
   }
 
-  /** Returns its listener, which everything of a consumer can reach. */
+  /** Returns the listener, which is reachable from every part of the consumer. */
   private WeakReference<?> closedWithACopyUnderWay() {
     RebalanceListener listener = new RebalanceListener() {};
     Consumer consumer =
@@ -138,8 +138,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void retryTopicsOfPatternsAreFoundAndWhatIsAskedForDoesNotGrowWithTheTopics() {
-    // Too long to have a retry topic; it is read all the same.
+  void oneGlobCoversTheRetryTopicsOfAPattern() {
+    // This name is too long for a retry topic, but the topic is still consumed.
     String longest = "orders-" + "x".repeat(242);
     cluster.createTopic(longest, 1);
     cluster.createTopic("orders-eu", 1);
@@ -169,7 +169,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
 
   /** Topic {@code one}, group {@code x.g} and topic {@code one.x}, group {@code g}. */
   @Test
-  void groupsWhoseRetryTopicsHaveTheSameNameGetOnlyTheirOwnRecords() {
+  void groupsSharingARetryTopicGetOnlyTheirOwnRecords() {
     cluster.createTopic("one.x", 1);
     produce("one", 0, 1, 1);
     produce("one.x", 0, 2, 1);
@@ -198,7 +198,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void whatAFormerPolicyLeftInItsRetryTopicsIsHandledToo() {
+  void drainsRetryTopicsOfAnEarlierPolicy() {
     cluster.createTopic("one.g.retry-3", 1);
     produce("one.g.retry-3", 0, 0, 1);
     produce("one", 0, 1, 1);
@@ -209,7 +209,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void aFailureWhileThePartitionIsGivenBackLeavesTheRetryToTheNextOwner() throws Exception {
+  void failureDuringReleaseIsRetriedByTheNextOwner() throws Exception {
     produceKeyed("one", "a1", "a2");
     CountDownLatch inHandler = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
@@ -238,7 +238,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void whatCannotBeDecodedReachesTheDeadLettersAsItCame() {
+  void undeserializableRecordIsDeadLetteredUnchanged() {
     record Order(String goods, int count) {}
     byte[] garbage = {1, 2, (byte) 0xff};
     try (Producer producer = client.producer(new ProducerConfig())) {
@@ -260,7 +260,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void quarantineSendsTheWholeKeyToTheDeadLettersInOrderUnhandled() {
+  void quarantineDeadLettersTheKeyInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     Consumer consumer =
         client.consumer(
@@ -284,7 +284,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void theCircuitOpensWhenEverythingFailsAndNothingIsGivenUp() {
+  void circuitBreakerOpensWithoutDroppingRecords() {
     produce("one", 0, 0, 40);
     AtomicBoolean down = new AtomicBoolean(true);
     AtomicInteger calls = new AtomicInteger();

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Timeout;
 
-/** A cluster of fakes, records in it, and a group {@code g}. */
+/** Provides a fake cluster and helpers for consumer group {@code g}. */
 @Timeout(30)
 public abstract class ConsumerFixture {
 

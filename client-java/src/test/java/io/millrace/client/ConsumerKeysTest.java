@@ -21,7 +21,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Order of keys, and keys that wait. */
+/** Tests key ordering and paused keys. */
 class ConsumerKeysTest extends ConsumerFixture {
 
   @Test
@@ -60,7 +60,7 @@ class ConsumerKeysTest extends ConsumerFixture {
   }
 
   @Test
-  void oneKeyPausedManyLaterRecordsOfOthersAreHandledAndARestartIsExact() {
+  void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() {
     try (Producer producer = client.producer(new ProducerConfig())) {
       producer.send(keyed("one", "bad", "bad-0"));
       for (int i = 0; i < 2_000; i++) {
@@ -110,7 +110,7 @@ class ConsumerKeysTest extends ConsumerFixture {
   }
 
   @Test
-  void aResumedKeyGoesOnInOrder() {
+  void resumedKeyContinuesInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     AtomicBoolean broken = new AtomicBoolean(true);
     Consumer consumer =
@@ -135,7 +135,7 @@ class ConsumerKeysTest extends ConsumerFixture {
   }
 
   @Test
-  void atTheBoundOfGapsThePartitionStopsVisiblyAndGoesOnWhenTheKeyDoes() {
+  void gapLimitStopsThePartitionUntilTheKeyResumes() {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < 1_200; i++) {
         producer.send(keyed("one", "bad", "bad-" + i));
@@ -144,7 +144,7 @@ class ConsumerKeysTest extends ConsumerFixture {
     }
     Consumer consumer = client.consumer(config("one").withWorkers(2), this::see);
     consumer.pauseKey("one", bytes("bad"));
-    // What was handled before the pause counts for nothing here.
+    // Ignore records handled before the pause.
     await().until(() -> consumer.health().contains("a commit can hold no more gaps"));
     assertThat(consumer.commit(2_000)).isTrue();
     assertThat(seen.size()).isLessThan(2_400);
@@ -153,9 +153,9 @@ class ConsumerKeysTest extends ConsumerFixture {
     await().until(() -> committed("one", 0) == 2_400);
   }
 
-  /** The end of a hold and the hold itself must not pass each other. */
+  /** Guards against a race between pausing and resuming a partition's fetches. */
   @Test
-  void aPartitionThatKeepsReachingTheBoundOfOpenRecordsNeverStalls() {
+  void repeatedlyReachingTheGapLimitNeverStalls() {
     produce("one", 0, 0, 30_000);
     AtomicInteger handled = new AtomicInteger();
     Consumer consumer =

@@ -22,11 +22,11 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Members come, go, die and are slow. */
+/** Tests members that join, leave, crash or are slow. */
 class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
-  void aSlowHandlerDoesNotCostTheMembership() {
+  void slowHandlerKeepsItsMembership() {
     produce("one", 0, 0, 2);
     ConsumerConfig config =
         config("one").withTimes(new MemberTimes().withSessionTimeoutMillis(500));
@@ -52,9 +52,9 @@ class ConsumerMembershipTest extends ConsumerFixture {
         .count();
   }
 
-  /** Otherwise its partitions would stand still until its session ends. */
+  /** Otherwise the member's partitions would stall until its session expires. */
   @Test
-  void whoeverLeavesTellsTheCoordinatorUntilItHears() {
+  void retriesTheLeaveRequest() {
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> cluster.members("g").size() == 1);
     AtomicInteger refused = new AtomicInteger();
@@ -73,7 +73,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void whoeverClosesWhileAHandlerRunsDoesNotFloodTheCoordinator() throws Exception {
+  void closingMemberDoesNotFloodTheCoordinator() throws Exception {
     produce("t", 0, 0, 1);
     CountDownLatch goOn = new CountDownLatch(1);
     Consumer closing =
@@ -98,9 +98,9 @@ class ConsumerMembershipTest extends ConsumerFixture {
     await().until(() -> next.assignment().size() == 6);
   }
 
-  /** As in a rolling restart: what is being taken away goes over with the end of its owner. */
+  /** This happens in a rolling restart. */
   @Test
-  void whoeverClosesInsteadOfPollingAgainGivesBackWhatIsTakenAway() throws Exception {
+  void closeCompletesAReleaseThatWasWaitingForAPoll() throws Exception {
     cluster.createTopic("early", 1);
     cluster.createTopic("late", 1);
     produce("late", 0, 0, 1);
@@ -111,7 +111,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     Consumer owner = one.assignment().contains(late) ? one : two;
     Consumer next = owner == one ? two : one;
     assertThat(poll(owner)).hasSize(1);
-    // The other partition goes to the first of them, which is not the owner of this one.
+    // The remaining partition is reassigned to the member that does not own it.
     cluster.deleteTopic("early");
     await().until(() -> next.health().contains("come when others have released them"));
     Thread close = new Thread(owner::close);
@@ -122,7 +122,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void aSecondMemberTakesItsShareInGoodOrderAndNothingIsHandledTwice() {
+  void rebalanceCausesNoDuplicates() {
     for (int p = 0; p < 6; p++) {
       produce("t", p, p * 1_000, 100);
     }
@@ -146,7 +146,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void aDeadMembersPartitionsMoveAndTheOthersNeverPause() {
+  void partitionsOfADeadMemberAreReassigned() {
     Consumer first = client.consumer(config("t"), this::see);
     MillraceClient dying = other();
     Consumer second = dying.consumer(config("t"), this::see);
@@ -162,7 +162,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void theStaleOwnerStopsAtOnceAndItsResultIsNotStored() {
+  void fencedOwnerStopsAndDoesNotCommit() {
     produce("one", 0, 0, 3);
     CountDownLatch inHandler = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
@@ -187,7 +187,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     cluster.fence("g", "one", 0, epoch + 500);
     produce("one", 0, 3, 1);
     await().until(() -> lost.size() == 1);
-    // Reported to the coordinator, which gives a newer epoch, and then it begins again.
+    // The member reports the fence and receives a higher epoch.
     await().until(() -> cluster.claimEpoch("g", "one", 0) > epoch + 500);
     assertThat(committed("one", 0)).isZero();
     goOn.countDown();
@@ -196,7 +196,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     assertThat(seen).containsExactlyInAnyOrder("v0", "v0", "v1", "v2", "v3");
   }
 
-  /** Notes beginnings and ends. */
+  /** Records rebalance events. */
   private final class Heard implements RebalanceListener {
     @Override
     public void onAssigned(TopicPartition partition, long offset) {
@@ -215,7 +215,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void theListenerHearsTheEndOfAPartitionThatIsTakenAwayWhileItIsClaimedAgain() {
+  void reportsAPartitionLostWhileItIsReclaimed() {
     client.consumer(config("one").withListener(new Heard()), record -> {});
     await().until(() -> seen.size() == 1);
     cluster.script(
@@ -235,7 +235,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void theListenerHearsNoEndOfWhatNeverBegan() {
+  void reportsNoReleaseWithoutAnAssignment() {
     cluster.script(
         (broker, kind, request) -> kind == ApiKind.CLAIM ? new Fault.Delay(300, true) : Fault.NONE);
     ConsumerConfig config = config("one").withListener(new Heard());
@@ -250,7 +250,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void aMemberThatWasRemovedJoinsAgain() {
+  void removedMemberRejoins() {
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     cluster.removeMember("g", cluster.members("g").get(0));
@@ -260,7 +260,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void anotherCoordinatorIsFoundAndWorkGoesOnMeanwhile() {
+  void keepsConsumingDuringCoordinatorFailover() {
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     cluster.broker(1).stop();
@@ -276,7 +276,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void aLateHandlerIsFencedByOptionAndTheConsumerComesBack() {
+  void leavesOnHandlerTimeoutAndRejoins() {
     produce("one", 0, 0, 2);
     AtomicInteger interrupted = new AtomicInteger();
     CountDownLatch goOn = new CountDownLatch(1);
@@ -311,7 +311,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void aStaticMemberTakesTheOldOnesPlaceAndTheOldOneStops() {
+  void staticMemberReplacesItsPredecessor() {
     ConsumerConfig config = config("t").withInstance("one");
     Consumer old = client.consumer(config, this::see);
     await().until(() -> old.assignment().size() == 6);

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What applications do that nobody meant them to do: it never stops a consumer. */
+/** Tests unusual application behavior that a consumer must survive. */
 class ConsumerMisuseTest extends ConsumerFixture {
 
   private static final class Unreadable extends RuntimeException {
@@ -58,7 +58,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
 
   @ParameterizedTest
   @EnumSource(Misuse.class)
-  void whateverAHandlerThrowsIsAFailureAndTheNextRecordIsHandled(Misuse misuse) {
+  void survivesBrokenExceptionsAndClassifiers(Misuse misuse) {
     produce("one", 0, 0, 3);
     for (FailurePolicy.Action last :
         List.of(FailurePolicy.Action.DEAD_LETTER, FailurePolicy.Action.DROP)) {
@@ -82,7 +82,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void anInterruptThatComesAfterTheHandlerHasReturnedEndsNoWorker() {
+  void idleWorkerSurvivesAnInterrupt() {
     AtomicReference<Thread> worker = new AtomicReference<>();
     client.consumer(
         config("one"),
@@ -100,7 +100,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void theHandlerClosesItsConsumerAndWhatItHandledIsStored() {
+  void closeFromTheHandlerCommitsItsRecord() {
     produce("one", 0, 0, 3);
     CompletableFuture<Consumer> consumer = new CompletableFuture<>();
     consumer.complete(
@@ -116,7 +116,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void closeDoesNotWaitForCopiesThatNobodyTakes() {
+  void closeDoesNotWaitForAnUnavailableDeadLetterTopic() {
     produce("one", 0, 0, 1);
     cluster.createTopic("one.g.dlq", 1);
     cluster.moveLeader("one.g.dlq", 0, 0);
@@ -134,7 +134,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void aDeadLetterTopicThatWasDeletedIsMadeAgain() {
+  void recreatesADeletedDeadLetterTopic() {
     produce("one", 0, 0, 1);
     Consumer consumer =
         client.consumer(
@@ -151,7 +151,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void theSecondOfTwoThreadsThatPollIsTold() throws Exception {
+  void rejectsConcurrentPolls() throws Exception {
     Consumer consumer = client.consumer(config("one"));
     Thread first = new Thread(() -> consumer.poll(20_000));
     first.start();
@@ -167,7 +167,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void aPostponedRecordComesAgainBeforeTheRestOfItsKeyAndIsNoFailure() {
+  void postponedRecordKeepsKeyOrderAndIsNotAFailure() {
     produceKeyed("one", "a1", "a2", "b1");
     AtomicInteger postponed = new AtomicInteger();
     Consumer consumer =
@@ -188,7 +188,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
-  void aPostponedRecordGoesToTheNextOwnerWithoutAWait() {
+  void postponedRecordMovesToTheNextOwnerImmediately() {
     produceKeyed("one", "a1", "b1");
     Consumer consumer =
         client.consumer(

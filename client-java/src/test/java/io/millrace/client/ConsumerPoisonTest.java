@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** A key whose records all fail, under each policy: the other keys keep their rate. */
+/** Checks under each policy that a failing key does not slow down other keys. */
 @Timeout(120)
 class ConsumerPoisonTest extends ConsumerFixture {
 
@@ -36,7 +36,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
   private static final int WORKERS = 8;
   private static final long WORK_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
-  /** Between two records of other keys, in the last run. */
+  /** The longest pause between records of other keys in the last run. */
   private long longestGapMillis;
 
   private enum Policy {
@@ -64,7 +64,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
       case DEAD_LETTER -> FailurePolicy.then(Action.DEAD_LETTER);
       case PAUSE_KEY -> FailurePolicy.then(Action.PAUSE_KEY);
       case QUARANTINE_KEY -> FailurePolicy.then(Action.QUARANTINE_KEY);
-      // Sensitive, and retries without a budget; still one key is not everything.
+      // One failing key must not open even a sensitive breaker with unlimited retries.
       case CIRCUIT_BREAKER ->
           FailurePolicy.then(Action.DROP)
               .withInPlace(forEver.withDelays(5, 10).withBudget(1, 1_000_000))
@@ -101,7 +101,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
     became(policy, made[0], poison);
   }
 
-  /** From the first record to the last of the other keys. */
+  /** Returns the time taken to process the records of the other keys. */
   private long millis(ConsumerConfig config, RuntimeException failureOrNull, Consumer[] made) {
     CountDownLatch others = new CountDownLatch(OTHERS);
     AtomicLong first = new AtomicLong();
@@ -140,7 +140,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
   private void became(Policy policy, Consumer consumer, int poison) {
     switch (policy) {
       case IN_PLACE, CIRCUIT_BREAKER -> {
-        // The first of the key is tried again and again, and the others of the key wait for it.
+        // The key's first record is retried indefinitely while its later records wait.
         assertThat(consumer.stats().retriedInPlace()).isPositive();
         assertThat(consumer.stats().dropped()).isZero();
         assertThat(consumer.commit(5_000)).isTrue();

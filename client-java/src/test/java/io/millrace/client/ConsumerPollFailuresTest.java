@@ -33,7 +33,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
 
-/** What becomes of records that the caller of poll could not handle. */
+/** Tests the failure policy with {@code Consumer.fail}. */
 class ConsumerPollFailuresTest extends ConsumerFixture {
 
   private static final Exception DOWN = new RetryableFailureException("down");
@@ -53,7 +53,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         config("one").withAckMode(AckMode.MANUAL).withFailurePolicy(policy).withPrefetch(5));
   }
 
-  /** In mode MANUAL, where a poll leaves what came before alone. */
+  /** For MANUAL mode, in which a poll does not acknowledge earlier records. */
   private static List<ConsumerRecord<byte[], byte[]>> poll(Consumer consumer, int count) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await()
@@ -70,7 +70,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     return records.stream().map(ConsumerFixture::value).toList();
   }
 
-  /** As an application does: what is not its own any more it leaves alone. */
+  /** Skips records that are no longer current, as an application should. */
   private void handle(
       Consumer consumer, Predicate<ConsumerRecord<byte[], byte[]>> fails, Exception failure) {
     for (ConsumerRecord<byte[], byte[]> record : consumer.poll(20)) {
@@ -89,7 +89,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   // ------------------------------------------------------------------------------ in place
 
   @Test
-  void aFailedRecordComesAgainAfterItsBackOffAndWhatIsBehindItOfItsKeyAfterIt() {
+  void failedRecordIsRedeliveredBeforeLaterRecordsOfItsKey() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 300));
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
@@ -109,7 +109,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     for (String expected : List.of("a1", "a2", "a3")) {
       List<ConsumerRecord<byte[], byte[]>> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
-      // One at a time: the next of the key comes when this one is done.
+      // The key's records are now returned one at a time.
       assertThat(consumer.poll(0)).isEmpty();
       if (expected.equals("a1")) {
         long waited = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - failedAt);
@@ -125,7 +125,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(consumer.stats().retriedInPlace()).isEqualTo(1);
     assertThat(consumer.stats().handled()).isEqualTo(5);
 
-    // The key is an ordinary one again.
+    // The key's records are batched again.
     produceKeyed("one", "a4", "a5");
     List<ConsumerRecord<byte[], byte[]>> later = poll(consumer, 2);
     assertThat(values(later)).containsExactly("a4", "a5");
@@ -133,7 +133,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void theNextPollDoesNotCountAFailedRecordAsProcessed() {
+  void nextPollDoesNotAcknowledgeAFailedRecord() {
     produceKeyed("one", "a1", "b1", "a2");
     Consumer consumer =
         client.consumer(config("one").withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 700)));
@@ -161,7 +161,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void whatWaitsForARetryUsesItsCreditAndOthersTheRest() {
+  void recordsWaitingForARetryKeepTheirCredit() {
     List<String> sent = new ArrayList<>();
     for (char key = 'a'; key < 'a' + 20; key++) {
       sent.add(key + "1");
@@ -171,7 +171,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
-    // No credit is free: two wait for their retry, three are out.
+    // No credit is free: two records await a retry and three are in flight.
     assertThat(consumer.poll(50)).isEmpty();
     first.subList(2, 5).forEach(consumer::ack);
     assertThat(values(poll(consumer, 3))).containsExactly("f1", "g1", "h1");
@@ -184,7 +184,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void anOlderRecordThatFailsAfterAYoungerOneOfItsKeyStandsAlone() {
+  void recordFailingAfterALaterOneIsRetriedIndependently() {
     produceKeyed("one", "a1", "a2", "a3");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 50));
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 3);
@@ -205,7 +205,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void withoutOrderNothingElseIsTakenBack() {
+  void unorderedFailureRecallsNoOtherRecords() {
     produceKeyed("one", "a1", "a2");
     Consumer consumer =
         client.consumer(
@@ -219,10 +219,10 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(values(poll(consumer, 1))).containsExactly("a1");
   }
 
-  // ------------------------------------------------------------------------------ elsewhere
+  // Retry topics and dead letters
 
   @Test
-  void retryTopicsThenTheDeadLetterAsWithAHandler() {
+  void usesRetryTopicsThenDeadLetters() {
     produceKeyed("one", "a1", "b1");
     Consumer consumer =
         client.consumer(
@@ -254,7 +254,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void afterADeadLetterItsKeyGoesOnAndADroppedRecordIsGone() {
+  void keyContinuesAfterADeadLetterOrDrop() {
     for (Action last : List.of(Action.DEAD_LETTER, Action.DROP)) {
       produceKeyed("one", "a1", "a2");
       Consumer consumer = manual(FailurePolicy.then(last));
@@ -281,7 +281,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
-    // All five of the prefetch serve the other key.
+    // The other key can use the whole prefetch.
     List<ConsumerRecord<byte[], byte[]>> others = poll(consumer, 3);
     assertThat(values(others)).containsExactly("b4", "b5", "b6");
     others.forEach(consumer::ack);
@@ -306,7 +306,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void theApplicationPausesAKeyBeforeAnyOfItIsReturned() {
+  void pausesAKeyBeforeItsFirstRecord() {
     produceKeyed("one", "a1", "b1", "a2", "b2");
     Consumer consumer = client.consumer(config("one").withPrefetch(2));
     consumer.pauseKey("one", bytes("a"));
@@ -329,7 +329,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void aResumedKeyGoesOnWhateverHasComeMeanwhile() {
+  void resumedKeyIsNotStarvedByNewRecords() {
     produceKeyed("one", "a1", "a2", "a3");
     Consumer consumer = client.consumer(config("one").withPrefetch(2));
     consumer.pauseKey("one", bytes("a"));
@@ -343,11 +343,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     }
     assertThat(seen.stream().filter(v -> v.startsWith("a")))
         .containsExactly("a1", "a2", "a3", "a4", "a5");
-    assertThat(seen.indexOf("a5")).as("not behind all others").isLessThan(50);
+    assertThat(seen.indexOf("a5"))
+        .as("the resumed key does not wait for all other records")
+        .isLessThan(50);
   }
 
   @Test
-  void quarantineSendsTheWholeKeyToTheDeadLettersInOrderUnhandled() {
+  void quarantineDeadLettersTheKeyInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3", "a4");
     Consumer consumer = manual(FailurePolicy.then(Action.QUARANTINE_KEY));
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
@@ -375,7 +377,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   // ------------------------------------------------------------------------------ the circuit
 
   @Test
-  void pollReturnsNothingWhileTheCircuitIsOpenAndAFewThen() {
+  void openCircuitBreakerSuspendsPollsThenAllowsTrials() {
     List<String> sent = new ArrayList<>();
     for (char key = 'a'; key < 'a' + 20; key++) {
       sent.add(key + "1");
@@ -415,10 +417,10 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(committed("one", 0)).isEqualTo(20);
   }
 
-  // ------------------------------------------------------------------------------ partitions go
+  // Rebalances
 
   @Test
-  void whatIsGoneWithItsPartitionCannotFailAndDoesNotHoldUpItsKey() {
+  void recordOfALostPartitionCannotFailOrBlockItsKey() {
     produceKeyed("one", "a1", "a2");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 1_000, 1));
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
@@ -452,7 +454,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void whatFailsWhileItsPartitionIsGivenBackGoesWithAllThatIsBehindItOfItsKey() {
+  void failureDuringReleaseLeavesTheKeyToTheNextOwner() {
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < 12; i++) {
         String key = String.valueOf(i / 2);
@@ -473,7 +475,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             .sorted(Comparator.comparing(ConsumerRecord::partition))
             .toList();
     for (ConsumerRecord<byte[], byte[]> record : moving) {
-      // The second of each partition is taken back with the first.
+      // Failing each partition's first record recalls the second.
       assertThat(consumer.fail(record, DOWN)).isEqualTo(record.offset() == 0);
     }
     assertThat(consumer.poll(0)).isEmpty();
@@ -486,7 +488,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void givingAPartitionBackWaitsForNoBackOff() {
+  void releaseDoesNotWaitForABackoff() {
     produceKeyed("one", "a1", "a2");
     Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 60_000));
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
@@ -502,7 +504,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void failIsForPollAndForRecordsThatCanComeAgain() {
+  void failRejectsInvalidUse() {
     produceKeyed("one", "a1");
     Consumer atMostOnce = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
     ConsumerRecord<byte[], byte[]> record = poll(atMostOnce).get(0);

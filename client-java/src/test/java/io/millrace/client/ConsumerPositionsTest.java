@@ -30,11 +30,11 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Where a group goes on. */
+/** Tests start positions, seeks and data loss. */
 class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
-  void seekBackIsCommittedAsSuchAndRecordsComeAgain() {
+  void backwardSeekIsCommittedAndRedelivers() {
     produce("one", 0, 0, 10);
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> committed("one", 0) == 10);
@@ -47,7 +47,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void aPausedPartitionWaitsAndTheOthersGoOn() {
+  void pausedPartitionDoesNotBlockOthers() {
     Consumer consumer = client.consumer(config("t"), this::see);
     await().until(() -> consumer.assignment().size() == 6);
     consumer.pause(List.of(T0));
@@ -66,9 +66,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
     await().until(() -> seen.size() == 10);
   }
 
-  /** It is dropped where others need the room, and fetched again. */
+  /** Its buffered data is evicted and fetched again later. */
   @Test
-  void whatWaitsOfAPausedPartitionLeavesBytesForTheOthers() {
+  void pausedPartitionLeavesBufferSpaceForOthers() {
     try (Producer producer = client.producer(new ProducerConfig().withLingerMillis(60_000))) {
       for (int i = 0; i < 5; i++) {
         producer.send(to("t", 0, "v" + i));
@@ -80,7 +80,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     List<String> polled = new ArrayList<>(Records.values(poll(consumer)));
     consumer.pause(List.of(T0));
     for (int i = 0; i < 3; i++) {
-      // Nothing is there: from now on no partition is asked out of turn.
+      // All partitions are empty, so later fetches follow the regular rotation.
       assertThat(consumer.poll(100)).isEmpty();
       produce("t", 1, 100 + i, 1);
       assertThat(Records.values(poll(consumer))).containsExactly("v" + (100 + i));
@@ -93,7 +93,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void whatRetentionTookIsCountedAndToldOnce() {
+  void retentionLossIsCountedAndReportedOnce() {
     produce("one", 0, 0, 10);
     cluster.deleteBelow("one", 0, 0);
     Consumer first = client.consumer(config("one"), this::see);
@@ -121,7 +121,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void whatAnEarlierOwnerHadProcessedIsNotLostAndTheClaimHolds() {
+  void recordsProcessedByAPreviousOwnerAreNotCountedAsLost() {
     produce("one", 0, 0, 20);
     Consumer first = client.consumer(config("one").withAckMode(AckMode.MANUAL));
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
@@ -146,9 +146,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
     assertThat(cluster.seen(ApiKind.CLAIM)).hasSize(claims + 1);
   }
 
-  /** Else whoever has the partition next is told of the same loss again. */
+  /** Otherwise the next owner would report the same loss. */
   @Test
-  void aLossIsStoredAlsoWhenNothingFollowsIt() {
+  void lossIsCommittedEvenWithoutLaterRecords() {
     produce("one", 0, 0, 10);
     Consumer first = client.consumer(config("one"), this::see);
     await().until(() -> committed("one", 0) == 10);
@@ -162,7 +162,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void aPollThatWaitsEndsWhenAPartitionNeedsADecision() {
+  void partitionErrorEndsAWaitingPoll() {
     Consumer consumer = client.consumer(config("one").withOnLost(OnLost.FAIL));
     await().until(() -> consumer.poll(0).isEmpty() && consumer.assignment().size() == 1);
     cluster.readableEnd("one", 0, 0);
@@ -172,7 +172,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void leadersMoveAndNothingIsLostOrDoubled() {
+  void leaderChangesCauseNoLossOrDuplicates() {
     AtomicInteger sent = new AtomicInteger();
     Consumer consumer = client.consumer(config("t").withWorkers(4), this::see);
     try (Producer producer = client.producer(new ProducerConfig())) {
@@ -193,7 +193,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void patternsFindTopicsAndNeverTheirCopies() {
+  void patternsExcludeRetryAndDeadLetterTopics() {
     cluster.createTopic("orders-eu", 1);
     cluster.createTopic("orders-eu.g.dlq", 1);
     produce("orders-eu", 0, 0, 2);
@@ -227,7 +227,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void aGroupGoesBackToATimeToItsBeginningAndToItsEnd() {
+  void seeksToATimestampEarliestAndLatest() {
     TopicPartition one = new TopicPartition("one", 0);
     Instant first = produceMinutes(10);
     Consumer consumer = client.consumer(config("one"), this::see);
@@ -238,7 +238,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     await().until(() -> seen.size() == 16 && committed("one", 0) == 10);
     assertThat(seen.subList(10, 16)).isEqualTo(numbers(4, 6));
 
-    // Between two records the later one is the first; beyond the last one it is the end.
+    // A time between records selects the later one. A time after the last selects the end.
     Instant between = first.plus(8, ChronoUnit.MINUTES).minusMillis(1);
     assertThat(consumer.seek(consumer.assignment(), OffsetSpec.atTime(between)))
         .isEqualTo(Map.of(one, 8L));
@@ -251,7 +251,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void forwardToTheEndSkipsWhatIsThere() {
+  void seekToLatestSkipsExistingRecords() {
     TopicPartition one = new TopicPartition("one", 0);
     produce("one", 0, 0, 10);
     Consumer consumer = client.consumer(config("one").withPrefetch(2));
@@ -266,7 +266,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void allAreSoughtOrNone() {
+  void seeksAllPartitionsOrNone() {
     TopicPartition one = new TopicPartition("one", 0);
     produce("one", 0, 0, 10);
     Consumer consumer = client.consumer(config("one"), this::see);
@@ -281,7 +281,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void aGroupWithoutOffsetsStartsAtATimeAndOneWithOffsetsGoesOn() {
+  void startTimestampAppliesOnlyWithoutCommittedOffsets() {
     Instant first = produceMinutes(10);
     ConsumerConfig config =
         config("one").withStart(OffsetSpec.atTime(first.plus(6, ChronoUnit.MINUTES)));
@@ -298,7 +298,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void whereToStartIsLookedUpUntilThereIsALeaderAndHoldsUpNoClose() {
+  void startLookupIsRetriedAndDoesNotDelayClose() {
     Instant first = produceMinutes(4);
     ConsumerConfig config =
         config("one").withStart(OffsetSpec.atTime(first.plus(2, ChronoUnit.MINUTES)));
@@ -319,7 +319,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   // ------------------------------------------------------------------------------ new partitions
 
   @Test
-  void aGroupOnLatestReadsEveryRecordOfPartitionsThatAreAddedUnderLoad() {
+  void latestStartReadsAllRecordsOfPartitionsAddedUnderLoad() {
     produce("t", 0, 0, 5);
     Consumer consumer =
         client.consumer(config("t").withStart(OffsetSpec.latest()).withWorkers(4), this::see);
@@ -344,7 +344,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   }
 
   @Test
-  void aNewPartitionWhoseClaimWasRefusedOnceStillStartsAtItsBeginning() {
+  void newPartitionStartsAtTheBeginningAfterARejectedClaim() {
     Consumer consumer = client.consumer(config("one").withStart(OffsetSpec.latest()), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     AtomicBoolean refused = new AtomicBoolean();

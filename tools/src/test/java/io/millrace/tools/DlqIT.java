@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Dead letters and members of groups at the command line, with three broker processes. */
+/** Tests the dlq, where and consume --group commands against three broker processes. */
 @Timeout(180)
 class DlqIT {
   private static final Duration LONG = Duration.ofSeconds(60);
@@ -92,19 +92,19 @@ class DlqIT {
   }
 
   @Test
-  void redriveKeepsTheOrderOfKeysAtItsRateAndNothingIsSentTwice() {
+  void redrivePreservesKeyOrderAndRateWithoutDuplicates() {
     send("orders", 60, 7);
     kill("orders", 60);
     String dlq = "orders.g.dlq";
     String shown = cluster.succeed("dlq", "show", dlq, "--limit", "2", "--stack").out();
-    assertThat(shown).contains("2 of 60 open letters", "\n\tat io.millrace.tools.DlqIT");
+    assertThat(shown).contains("2 of 60 open dead letters", "\n\tat io.millrace.tools.DlqIT");
     assertThat(shown.lines().takeWhile(line -> !line.isEmpty())).hasSize(3);
     assertThat(json("dlq", "redrive", dlq, "--dry-run", "--output", "json"))
         .extracting(o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders").getAsInt())
         .containsExactly(60, 60);
 
     assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--limit", "1").out())
-        .contains("the letters wait in orders: nobody is in group g now");
+        .contains("the records are waiting in orders: group g has no members");
     assertThat(cluster.succeed("group", "why", "g").out())
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
@@ -156,11 +156,11 @@ class DlqIT {
   }
 
   @Test
-  void whereARecordIsIsToldOfEveryGroup() throws Exception {
+  void whereReportsARecordForEveryGroup() throws Exception {
     cluster.succeed("topic", "create", "bills", "--partitions", "3", "--replicas", "3");
     try (Producer producer = client.producer(new ProducerConfig())) {
       for (int i = 0; i < 12; i++) {
-        // Each in a batch of its own: a batch is sent to a member as a whole.
+        // Use one batch per record, because a member fetches whole batches.
         producer.send(ProducerRecord.of("bills", "k0".getBytes(UTF_8), new byte[10])).join();
       }
     }
@@ -218,7 +218,7 @@ class DlqIT {
     assertThat(ofGroup(dead, "failing").get("state").getAsString()).isEqualTo("dead letter");
     assertThat(ofGroup(dead, "failing").get("copy").getAsString()).startsWith("bills.failing.dlq/");
     assertThat(dead.getAsJsonArray("groups")).hasSize(1);
-    // A search that may read nothing says that it has not looked.
+    // A search limited to zero records reports that it is incomplete.
     JsonObject unsearched =
         where("bills/" + partition + "/1", "--group", "failing", "--search-records", "0");
     assertThat(ofGroup(unsearched, "failing").get("state").getAsString()).isEqualTo("committed");
@@ -244,9 +244,9 @@ class DlqIT {
     assertThat(cluster.fail("where", "bills/" + partition + "/12")).contains("not written yet");
   }
 
-  /** So many gaps can be marked; a letter that could not be is not sent either. */
+  /** A record that would exceed the range limit must not be sent. */
   @Test
-  void whatCannotBeMarkedIsNotSent() {
+  void redriveStopsAtTheRangeLimit() {
     cluster.succeed("topic", "create", "many", "--partitions", "1");
     cluster.succeed("topic", "create", "many.g.dlq", "--partitions", "1");
     try (Producer producer = client.producer(new ProducerConfig())) {
@@ -257,7 +257,7 @@ class DlqIT {
     }
     cluster.succeed("dlq", "purge", "many.g.dlq", "--key", "b", "--limit", "1000");
     assertThat(cluster.fail("dlq", "redrive", "many.g.dlq", "--key", "b"))
-        .contains("more than 1000 separate letters", "redrive or purge the oldest ones first");
+        .contains("more than 1000 separate ranges", "redrive or purge the oldest ones first");
     assertThat(
             json("dlq", "redrive", "many.g.dlq", "--key", "a", "--limit", "1", "--output", "json"))
         .satisfies(o -> assertThat(o.get("redriven").getAsInt()).isEqualTo(1));
@@ -267,7 +267,7 @@ class DlqIT {
   }
 
   @Test
-  void redriveStopsWhenLettersComeBack() {
+  void redriveStopsWhenRecordsFailAgain() {
     send("payments", 200, 10);
     kill("payments", 200);
     Consumer failing =
@@ -298,7 +298,7 @@ class DlqIT {
   }
 
   @Test
-  void aGroupAtTheCommandLineEndsAtItsPrefetchWhenNothingIsAcknowledged() {
+  void consumeWithoutAcksStopsAtThePrefetchLimit() {
     send("lines", 50, 5);
     assertThat(
             cluster

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The commands about groups, against broker processes and a consumer. */
+/** Tests the group commands against broker processes. */
 @Timeout(300)
 class GroupCommandIT {
 
@@ -50,7 +50,7 @@ class GroupCommandIT {
   }
 
   @Test
-  void aGroupIsShownResetAndDeleted() throws Exception {
+  void describesResetsAndDeletesAGroup() throws Exception {
     cluster.succeed("topic", "create", "orders", "--partitions", "2", "--replicas", "3");
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "orders", "--partition", "1");
     AtomicInteger handled = new AtomicInteger();
@@ -87,7 +87,7 @@ class GroupCommandIT {
         assertThat(cluster.fail("group", "delete", "billing")).contains("GROUP_ACTIVE");
         cluster.succeed(
             "group", "reset", "billing", "--topic", "orders", "--to-earliest", "--force");
-        // Fenced, it comes back and handles everything again.
+        // The fenced member rejoins and processes all records again.
         await().atMost(Duration.ofSeconds(60)).untilAsserted(() -> assertThat(handled).hasValue(8));
       }
     }
@@ -115,7 +115,7 @@ class GroupCommandIT {
     assertThat(reset).isEqualTo("billing\torders\t1\t2\n");
     TestTerminal.Finished byDate =
         cluster.succeed("group", "reset", "new", "--topic", "orders", "--to-time", "2026-01-31");
-    assertThat(byDate.err()).contains("there was no group new before");
+    assertThat(byDate.err()).contains("created group new");
     cluster.succeed("group", "delete", "new");
     assertThat(cluster.fail("group", "reset", "new", "--topic", "order", "--to-latest"))
         .contains("did you mean orders?");
@@ -132,9 +132,9 @@ class GroupCommandIT {
     assertThat(cluster.fail("group", "delete", "nobody")).contains("UNKNOWN_GROUP", "nobody");
   }
 
-  /** Its records wait for what the handler depends on; that must not look like work. */
+  /** A member that is waiting for a failed dependency must not appear healthy. */
   @Test
-  void aGroupWhoseHandlerAlwaysFailsSaysSo() throws Exception {
+  void whyReportsAnOpenCircuitBreaker() throws Exception {
     cluster.succeed("topic", "create", "stuck", "--partitions", "1", "--replicas", "3");
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
@@ -161,7 +161,7 @@ class GroupCommandIT {
   }
 
   @Test
-  void aKeyIsRoutedWhereItsRecordsGo() {
+  void routeShowsThePartitionOfAKey() {
     cluster.succeed("topic", "create", "routed", "--partitions", "7", "--replicas", "3");
     cluster.succeedWith("customer-7\tx\n", "produce", "routed", "--key-separator", "\\t");
     JsonObject route =

@@ -34,17 +34,17 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What bounds a consumer, and what does not, against real brokers. */
+/** Tests consumer limits and positions against real brokers. */
 @Timeout(300)
 class ConsumerBoundsIT extends ConsumerGroupFixture {
 
-  /** Records behind a paused key; -Dmillrace.group.later=100000 for the long run. */
+  /** Records after a paused key. Use -Dmillrace.group.later=100000 for a long run. */
   private static final int LATER = Integer.getInteger("millrace.group.later", 20_000);
 
   private static final int LATER_PER_PAUSED = 500;
 
   @Test
-  void oneKeyPausedManyLaterRecordsOfOthersAreHandledAndOnlyItComesAgain() throws Exception {
+  void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() throws Exception {
     createTopic(1);
     List<String> bad = new ArrayList<>();
     try (Producer producer = client.producer(new ProducerConfig())) {
@@ -78,7 +78,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         .contains("key 'bad' of " + topic + " is paused")
         .doesNotContain("no more gaps");
     await().until(() -> pausedRecords(consumer) == bad.size());
-    // As `group describe` shows it.
+    // The note also reaches `group describe`.
     await().atMost(LONG).until(() -> !pausedNotes().isEmpty());
     MemberNote note = pausedNotes().get(0);
     assertThat(note.getKey().toStringUtf8()).isEqualTo("bad");
@@ -142,7 +142,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void aGroupOnLatestReadsEveryRecordOfTopicsThatAreMadeUnderLoad() throws Exception {
+  void latestStartReadsAllRecordsOfTopicsCreatedUnderLoad() throws Exception {
     createTopic(3);
     produce(0, 30, 30);
     Consumer consumer =
@@ -159,7 +159,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         String name = topic + "-new" + made;
         client.admin().createTopic(TopicSpec.of(name, 3, 3)).get(30, TimeUnit.SECONDS);
         for (int i = 0; i < 90; i++) {
-          // At once, long before the group has claimed it; and to the old ones.
+          // Produce before the group can claim the new topic, and to the older topics too.
           String value = "w" + made + "-" + i;
           String target = i % 2 == 0 ? name : topic;
           producer.send(
@@ -174,7 +174,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void aGroupGoesBackToATimeAndAnotherOneStartsThere() throws Exception {
+  void seeksAndStartsByTimestamp() throws Exception {
     createTopic(3);
     produce(0, 60, 60);
     await().pollDelay(Duration.ofMillis(20)).until(() -> true);
@@ -202,7 +202,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void whatPollCouldNotHandleComesAgainInTheOrderOfItsKey() throws Exception {
+  void failedPollRecordsAreRedeliveredInKeyOrder() throws Exception {
     createTopic(3);
     produce(0, 90, 9);
     Set<String> failed = ConcurrentHashMap.newKeySet();

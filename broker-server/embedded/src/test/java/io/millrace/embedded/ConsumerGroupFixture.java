@@ -28,7 +28,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Timeout;
 
-/** Three brokers, and for each test a client, the name of a topic and that of a group. */
+/** Provides three brokers, and a client, topic name and group name for each test. */
 @Timeout(120)
 abstract class ConsumerGroupFixture {
 

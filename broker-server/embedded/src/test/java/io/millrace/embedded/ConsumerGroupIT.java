@@ -32,13 +32,13 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
-/** Consumers of the client against real brokers. */
+/** Tests consumer groups against real brokers. */
 class ConsumerGroupIT extends ConsumerGroupFixture {
 
   // ------------------------------------------------------------------------------ membership
 
   @Test
-  void aHandlerOfThreeSessionsChangesNoMembershipAndEachRecordComesOnce() throws Exception {
+  void handlerSlowerThanTheSessionTimeoutCausesNoRebalance() throws Exception {
     createTopic(2);
     produce(0, 4, 4);
     List<String> assignments = Collections.synchronizedList(new ArrayList<>());
@@ -76,7 +76,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void aKilledMembersPartitionsMoveWithinItsSessionAndTheOthersNeverPause() throws Exception {
+  void partitionsOfAKilledMemberMoveWithoutPausingOthers() throws Exception {
     createTopic(6);
     Map<Integer, Long> last = new ConcurrentHashMap<>();
     Map<Integer, Long> longest = new ConcurrentHashMap<>();
@@ -134,10 +134,10 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void theFirstRecordOfANewGroupComesFast() throws Exception {
+  void newGroupReceivesItsFirstRecordQuickly() throws Exception {
     createTopic(3);
     produce(0, 1, 1);
-    // A first group warms brokers and classes up, as in a process that runs already.
+    // Warm up the brokers and the JVM with another group.
     Consumer warm = client.consumer(ConsumerConfig.of(group + "-warm", topic), this::see);
     await().atMost(LONG).until(() -> seen.size() == 1);
     List<Long> millis = new ArrayList<>();
@@ -158,7 +158,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // ------------------------------------------------------------------------------ ack modes
 
   @Test
-  void killedBetweenHandleAndCommitItComesAgain() throws Exception {
+  void crashBeforeCommitRedelivers() throws Exception {
     createTopic(1);
     produce(0, 3, 3);
     MillraceClient dying = newClient();
@@ -177,7 +177,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void atMostOnceNeverComesAgain() throws Exception {
+  void atMostOnceNeverRedelivers() throws Exception {
     createTopic(1);
     produce(0, 5, 5);
     MillraceClient dying = newClient();
@@ -200,7 +200,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // ------------------------------------------------------------------------------ failures
 
   @Test
-  void poisonGoesThroughRetryTopicsToTheDeadLettersAndOthersGoOn() throws Exception {
+  void poisonRecordPassesThroughRetryTopicsWhileOthersContinue() throws Exception {
     createTopic(3);
     produce(0, 300, 100);
     Consumer consumer =
@@ -233,7 +233,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void poisonUnderQuarantineTakesItsKeyAlongInOrder() throws Exception {
+  void quarantineDeadLettersTheKeyInOrder() throws Exception {
     createTopic(1);
     produce(0, 40, 4);
     Consumer consumer =
@@ -257,7 +257,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // ------------------------------------------------------------------------------ brokers
 
   @Test
-  void brokersDieAndComeBackAndNothingIsSkippedOrDoubled() throws Exception {
+  void brokerRestartsCauseNoLossOrDuplicates() throws Exception {
     createTopic(6);
     Consumer consumer = client.consumer(config().withWorkers(4), this::see);
     AtomicBoolean stop = new AtomicBoolean();

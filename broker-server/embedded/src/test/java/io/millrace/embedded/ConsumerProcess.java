@@ -9,17 +9,14 @@ import io.millrace.client.consumer.MemberTimes;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/**
- * A consumer in a process of its own, to be killed: writes a line for each record that it has
- * handled, and never returns from the last one.
- */
+/** A consumer process for kill tests. Prints a line per record and hangs on the last one. */
 public final class ConsumerProcess {
 
   private ConsumerProcess() {}
 
   /**
-   * @param args bootstrap addresses with commas, topic, group, acknowledgement mode, commit
-   *     interval in milliseconds, records until it hangs
+   * @param args comma-separated bootstrap addresses, topic, group, acknowledgement mode, commit
+   *     interval in milliseconds, and the number of records before it hangs
    */
   public static void main(String[] args) throws Exception {
     int hangsAt = Integer.parseInt(args[5]);

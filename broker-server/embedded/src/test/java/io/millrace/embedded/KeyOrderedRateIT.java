@@ -27,13 +27,11 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /**
- * A measurement, not part of the build: how many records a second one consumer handles in the order
- * of their keys: 10,000 keys, 64 workers, 5 ms for each record. More than workers / time is not
- * possible; how near threads that do nothing but wait 5 ms come to that on this machine is measured
- * beside it.
+ * An opt-in benchmark of key-ordered throughput with 10,000 keys, 64 workers and 5 ms per record.
+ * It compares the result with the theoretical maximum and with threads that only sleep.
  *
- * <p>-Dmillrace.rate.seconds=20 runs it; from 10 seconds on at least 0.9 of the maximum is
- * demanded. -Dmillrace.rate.prefetch is the prefetch, 1,000 at first.
+ * <p>Run it with -Dmillrace.rate.seconds=20. Runs of 10 seconds or more must reach 90% of the
+ * maximum. -Dmillrace.rate.prefetch overrides the prefetch of 1,000.
  */
 @EnabledIfSystemProperty(named = "millrace.rate.seconds", matches = "\\d+")
 @Timeout(600)
@@ -48,7 +46,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
   private static final double MOST_PER_SECOND =
       WORKERS * (double) TimeUnit.SECONDS.toNanos(1) / WORK_NANOS;
 
-  /** What is handled while threads and classes warm up, and the end without enough to do. */
+  /** Excludes the warm-up and the tail, when workers run out of records. */
   private static final int MARGIN = Math.max(PREFETCH, (int) (MOST_PER_SECOND / 2));
 
   private static final int MEASURED = (int) (SECONDS * MOST_PER_SECOND);
@@ -60,7 +58,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
   private final AtomicLong lastNanos = new AtomicLong();
 
   @Test
-  void manyKeysAreHandledNearlyAsFastAsTheirWorkersCan() throws Exception {
+  void keyOrderedThroughputApproachesTheWorkerLimit() throws Exception {
     createTopic(12);
     int records = MEASURED + 2 * MARGIN;
     Random random = new Random(1);
@@ -78,8 +76,9 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     double rate = MEASURED * 1e9 / (lastNanos.get() - firstNanos.get());
     ConsumerStats stats = consumer.stats();
     System.out.printf(
-        "key-ordered: %.0f records/s with prefetch %d; %.3f of the arithmetic maximum of %.0f,"
-            + " %.3f of %d threads that only wait (%.0f/s); most in hand %d, %d commits%n",
+        "key-ordered: %.0f records/s with prefetch %d; %.3f of the theoretical maximum of"
+            + " %.0f, %.3f of %d threads that only wait (%.0f/s); max unacknowledged %d, %d"
+            + " commits%n",
         rate,
         PREFETCH,
         rate / MOST_PER_SECOND,
@@ -114,7 +113,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     }
   }
 
-  /** Takes its time in full: whoever parks may be woken early. */
+  /** Waits for the full duration despite spurious wakeups. */
   private static void work() {
     long end = System.nanoTime() + WORK_NANOS;
     for (long left = WORK_NANOS; left > 0; left = end - System.nanoTime()) {
@@ -122,7 +121,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     }
   }
 
-  /** The same work by threads that have nothing else to do, per second. */
+  /** Returns the rate per second of plain threads that do the same work. */
   private static double bare() throws InterruptedException {
     int rounds = Math.max(100, MEASURED / WORKERS);
     CountDownLatch ready = new CountDownLatch(WORKERS);

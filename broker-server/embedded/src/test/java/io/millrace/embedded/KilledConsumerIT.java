@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** kill -9 of the process of a consumer. */
+/** Kills a consumer process with SIGKILL. */
 @Timeout(120)
 class KilledConsumerIT extends ConsumerGroupFixture {
 
@@ -37,7 +37,7 @@ class KilledConsumerIT extends ConsumerGroupFixture {
         .start();
   }
 
-  /** Kills it when it has handled so many; returns what it had handled by then. */
+  /** Kills the process after the given number of records and returns those it handled. */
   private static List<String> killAfter(Process process, int count) throws Exception {
     try {
       List<String> handled = new ArrayList<>();
@@ -46,21 +46,21 @@ class KilledConsumerIT extends ConsumerGroupFixture {
       while (handled.size() < count) {
         String line = lines.readLine();
         assertThat(line).as("the process ended after %s", handled).isNotNull();
-        // Its log goes the same way.
+        // Log lines share this stream.
         if (line.matches("v\\d+")) {
           handled.add(line);
         }
       }
       return handled;
     } finally {
-      // SIGKILL where there is such a thing.
+      // Sends SIGKILL on Unix.
       process.destroyForcibly();
       assertThat(process.waitFor(20, TimeUnit.SECONDS)).isTrue();
     }
   }
 
   @Test
-  void betweenHandleAndCommitEverythingComesAgain() throws Exception {
+  void uncommittedRecordsAreRedelivered() throws Exception {
     createTopic(1);
     produce(0, 5, 1);
     assertThat(killAfter(start(AckMode.AT_LEAST_ONCE, 60_000, 3), 3))
@@ -72,7 +72,7 @@ class KilledConsumerIT extends ConsumerGroupFixture {
   }
 
   @Test
-  void atMostOnceNeverComesAgain() throws Exception {
+  void atMostOnceNeverRedelivers() throws Exception {
     createTopic(1);
     produce(0, 5, 1);
     List<String> handled = killAfter(start(AckMode.AT_MOST_ONCE, 20, 3), 3);

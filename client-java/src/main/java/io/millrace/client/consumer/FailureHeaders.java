@@ -9,20 +9,22 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Headers of records in retry and dead-letter topics: where a record came from and what happened to
- * it.
+ * The origin and failure history of a record in a retry or dead-letter topic. Each field is stored
+ * as a UTF-8 header. Times are in milliseconds since the epoch.
  *
- * @param originTopic where it was produced; with partition and offset kept through every hop
- * @param originTimestampMillis the record's own timestamp there
- * @param group whose handler failed
- * @param stage 0 = never in a retry topic, n = it is in or was last in the n-th
- * @param attempts calls of the handler so far, over all hops
- * @param kind of the last failure
- * @param reason class and message of the last failure, or why it was not handled
- * @param stack of the last failure, cut at {@link #MAX_STACK_CHARS}; null = none
- * @param firstFailureMillis since 1970
- * @param lastFailureMillis since 1970
- * @param dueMillis not to be handled before, since 1970; 0 = at once
+ * @param originTopic the topic that the record was originally produced to
+ * @param originPartition the original partition
+ * @param originOffset the original offset
+ * @param originTimestampMillis the original timestamp
+ * @param group the consumer group that failed to process the record
+ * @param stage the latest retry topic that the record has reached, or 0
+ * @param attempts the number of attempts in all topics
+ * @param kind the classification of the last failure
+ * @param reason the class and message of the last exception, or null
+ * @param stack its stack trace, truncated to {@link #MAX_STACK_CHARS}, or null
+ * @param firstFailureMillis the time of the first failure
+ * @param lastFailureMillis the time of the last failure
+ * @param dueMillis the earliest time for the next attempt, or 0 for no delay
  */
 public record FailureHeaders(
     String originTopic,
@@ -72,7 +74,7 @@ public record FailureHeaders(
           LAST_AT,
           DUE_AT);
 
-  /** Null when the record is in its own topic. */
+  /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<Header> headers = record.headers();
     String topic = StandardHeaders.text(headers, ORIGIN_TOPIC);
@@ -95,15 +97,14 @@ public record FailureHeaders(
         number(headers, DUE_AT, 0));
   }
 
-  /** Before this time, since 1970, the record is not to be handled; 0 = at once. */
+  /** Reads only {@link #dueMillis()}. */
   public static long dueAt(List<Header> headers) {
     return number(headers, DUE_AT, 0);
   }
 
   /**
-   * False when another group's handler failed: topic {@code a.b} of group {@code c} and topic
-   * {@code a} of group {@code b.c} have the same retry topics. A record that does not say whose it
-   * is belongs to everybody.
+   * Returns false if the headers name another group. Groups can share a retry topic by accident, as
+   * with topic {@code a.b} in group {@code c} and topic {@code a} in group {@code b.c}.
    */
   public static boolean belongsTo(String group, List<Header> headers) {
     String failed = StandardHeaders.text(headers, GROUP);
@@ -124,12 +125,12 @@ public record FailureHeaders(
     return FailureKind.UNKNOWN;
   }
 
-  /** The other headers of a record. */
+  /** Returns the given headers without any failure headers. */
   public static List<Header> without(List<Header> headers) {
     return headers.stream().filter(h -> !NAMES.contains(h.key())).toList();
   }
 
-  /** The record's own headers with these behind them. */
+  /** Returns the given headers with their failure headers replaced by these. */
   public List<Header> addTo(List<Header> headers) {
     List<Header> all = new ArrayList<>(without(headers));
     StandardHeaders.add(all, ORIGIN_TOPIC, originTopic);
@@ -152,18 +153,18 @@ public record FailureHeaders(
     return text == null || text.length() <= chars ? text : text.substring(0, chars);
   }
 
-  /** Never throws, though the message of an exception is made by foreign code. */
+  /** Returns an exception's class and message, even if its {@code getMessage} throws. */
   public static String reasonOf(Throwable failure) {
     String name = failure.getClass().getName();
     try {
       String message = failure.getMessage();
       return message == null ? name : name + ": " + message;
     } catch (RuntimeException e) {
-      return name + ", whose message cannot be read: " + e.getClass().getName();
+      return name + ", whose getMessage() threw " + e.getClass().getName();
     }
   }
 
-  /** Never throws; see {@link #reasonOf}. */
+  /** Returns an exception's truncated stack trace, even if its {@code getMessage} throws. */
   public static String stackOf(Throwable failure) {
     StringWriter text = new StringWriter();
     try {

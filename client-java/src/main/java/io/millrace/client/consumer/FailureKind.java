@@ -4,25 +4,25 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.RetryableFailureException;
 
-/** What a handler's failure says about trying the same record again. */
+/** Tells the {@link FailurePolicy} whether retrying a record can help. */
 public enum FailureKind {
-  /** Another try may succeed: something that the handler needs is not there at the moment. */
+  /** A temporary failure, such as an unavailable dependency. */
   RETRYABLE,
-  /** No try will succeed: the record itself cannot be handled. */
+  /** The record can never be processed and is not retried. */
   PERMANENT,
-  /** Nobody can say; it is tried again, but in place not as often as a retryable one. */
+  /** An unclassified failure. By default it gets fewer attempts than a retryable one. */
   UNKNOWN,
   /**
-   * No failure: the record was not handled, and comes again after the longest wait of {@link
-   * RetryInPlace}, as often as it takes. When its partition is given back meanwhile it comes to the
-   * next owner. In mode AT_MOST_ONCE nothing can come again, and it counts as failed.
+   * The application has deferred the record. It is redelivered after the maximum backoff, without
+   * using up an attempt. {@link AckMode#AT_MOST_ONCE} cannot redeliver and treats this as a
+   * permanent failure.
    */
   POSTPONED;
 
   /**
-   * The usual answer: what the handler said by throwing {@link RetryableFailureException}, {@link
-   * PermanentFailureException} or {@link PostponedException}, as the exception itself or as a cause
-   * of it; else UNKNOWN.
+   * The default classifier. Searches the exception and its causes for a {@link
+   * RetryableFailureException}, {@link PermanentFailureException} or {@link PostponedException},
+   * and otherwise returns {@link #UNKNOWN}.
    */
   public static FailureKind of(Throwable failure) {
     int depth = 0;

@@ -31,9 +31,8 @@ import net.jqwik.api.lifecycle.AfterContainer;
 import net.jqwik.api.lifecycle.BeforeContainer;
 
 /**
- * Batches larger than the prefetch, any number of workers that finish in any order, failures,
- * leaders that move, members that die and come: every record is handled, each key in its order, and
- * what is in hand never exceeds the prefetch.
+ * Checks completeness, key order and the prefetch limit under random batch sizes, worker counts,
+ * failures, leader changes and member crashes.
  */
 class ConsumerProperties {
 
@@ -54,7 +53,7 @@ class ConsumerProperties {
   }
 
   @Property(tries = 18, shrinking = ShrinkingMode.OFF)
-  void everyRecordIsHandledInTheOrderOfItsKeyWithinTheCredit(
+  void handlesEveryRecordInKeyOrderWithinTheCredit(
       @ForAll long seed,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
       @ForAll @IntRange(min = 0, max = 4) int cap,
@@ -83,7 +82,7 @@ class ConsumerProperties {
       MillraceClient client = newClient();
       Consumer consumer = client.consumer(config, record -> handle(record, handled));
       if (last) {
-        // Whatever its length, a key that waits holds up no other one.
+        // A paused key must not block other keys, however long its queue is.
         consumer.pauseKey(topic, Records.bytes("k" + pausedKey));
         int others = records - sent.getOrDefault(pausedKey, 0);
         await()
@@ -111,9 +110,9 @@ class ConsumerProperties {
     check(handled, records);
   }
 
-  /** The same for poll, whose caller fails records by chance and says in any order what became. */
+  /** The same for a polling application that fails and acknowledges records at random. */
   @Property(tries = 8, shrinking = ShrinkingMode.OFF)
-  void whatIsPolledComesInTheOrderOfItsKeyAlsoOverFailures(
+  void pollPreservesKeyOrderAcrossFailures(
       @ForAll long seed,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
       @ForAll boolean manual,
@@ -164,7 +163,7 @@ class ConsumerProperties {
     check(handled, records);
   }
 
-  /** In mode MANUAL some records stay out until a later poll. */
+  /** In MANUAL mode, some records stay in flight until a later poll. */
   private static void pollOnce(
       Consumer consumer,
       boolean manual,
@@ -181,11 +180,11 @@ class ConsumerProperties {
         continue;
       }
       if (later) {
-        // A caller that keeps order leaves younger ones of the key too.
+        // To preserve order, also defer the key's later records.
         waiting.add(key);
         stay.add(record);
       } else if (random.nextInt(6) == 0) {
-        assertThat(consumer.fail(record, new RetryableFailureException("by chance"))).isTrue();
+        assertThat(consumer.fail(record, new RetryableFailureException("random failure"))).isTrue();
       } else {
         handled
             .computeIfAbsent(key, k -> new ArrayList<>())
@@ -201,7 +200,7 @@ class ConsumerProperties {
     return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
   }
 
-  /** How many records of each key. */
+  /** Returns the number of records for each key. */
   private static Map<Integer, Integer> produce(MillraceClient client, String topic, Random random) {
     Map<Integer, Integer> next = new HashMap<>();
     try (Producer producer =
@@ -225,7 +224,7 @@ class ConsumerProperties {
     return counts.values().stream().mapToInt(count -> count).sum();
   }
 
-  /** Different records of all keys but one. */
+  /** Counts the distinct records of all keys but one. */
   private static int handledWithout(Map<String, List<Integer>> handled, String key) {
     int sum = 0;
     for (Map.Entry<String, List<Integer>> each : handled.entrySet()) {
@@ -245,7 +244,7 @@ class ConsumerProperties {
       LockSupport.parkNanos(chance.nextInt(300_000));
     }
     if (chance.nextInt(20) == 0) {
-      throw new RetryableFailureException("by chance");
+      throw new RetryableFailureException("random failure");
     }
     List<Integer> numbers =
         handled.computeIfAbsent(new String(record.key(), UTF_8), k -> new ArrayList<>());
@@ -262,7 +261,7 @@ class ConsumerProperties {
     return sum;
   }
 
-  /** A number comes again only after a death; then it goes back, and on without a gap. */
+  /** A sequence may rewind only after a crash, and must then continue without a gap. */
   private static void check(Map<String, List<Integer>> handled, int records) {
     int highestSum = 0;
     for (List<Integer> numbers : handled.values()) {

@@ -27,13 +27,13 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Handler and poll, ways to acknowledge, credit. */
+/** Tests both delivery styles, the acknowledgement modes and the prefetch limit. */
 class ConsumerTest extends ConsumerFixture {
 
   // ------------------------------------------------------------------------------ the two styles
 
   @Test
-  void aHandlerGetsEveryRecordInOrderAndWhatItHandledIsCommitted() {
+  void handlesRecordsInOrderAndCommitsThem() {
     produce("one", 0, 0, 300);
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> seen.size() == 300);
@@ -48,7 +48,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void polledRecordsCountAsProcessedWhenTheNextPollBegins() {
+  void nextPollAcknowledgesThePreviousOne() {
     produce("one", 0, 0, 20);
     Consumer consumer = client.consumer(config("one").withPrefetch(10));
     int first = poll(consumer).size();
@@ -64,7 +64,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void whatWasPolledAndNotPolledOverComesAgainAfterClose() {
+  void lastPollIsRedeliveredAfterClose() {
     produce("one", 0, 0, 5);
     Consumer consumer = client.consumer(config("one"));
     assertThat(poll(consumer)).isNotEmpty();
@@ -76,7 +76,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void pollIsNotForConsumersWithAHandlerNorAckForAutomaticOnes() {
+  void ackRequiresManualMode() {
     Consumer consumer = client.consumer(config("one"), this::see);
     assertThatThrownBy(() -> consumer.poll(1)).isInstanceOf(InvalidArgumentException.class);
     assertThatThrownBy(
@@ -87,7 +87,7 @@ class ConsumerTest extends ConsumerFixture {
   // ------------------------------------------------------------------------------ ack modes
 
   @Test
-  void killedBetweenHandleAndCommitTheRecordComesAgain() {
+  void crashBeforeCommitRedelivers() {
     produce("one", 0, 0, 3);
     cluster.script(
         (broker, kind, request) -> kind == ApiKind.COMMIT ? new Fault.Silence(false) : Fault.NONE);
@@ -103,7 +103,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void atMostOnceIsStoredBeforeItIsHandledAndNeverComesAgain() {
+  void atMostOnceCommitsFirstAndNeverRedelivers() {
     produce("one", 0, 0, 3);
     CountDownLatch stuck = new CountDownLatch(1);
     MillraceClient dying = other();
@@ -140,7 +140,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void atMostOnceLosesNothingOnCloseWhileItIsBeingStored() {
+  void atMostOnceCloseDuringACommitLosesNothing() {
     produce("one", 0, 0, 20);
     cluster.script(
         (broker, kind, request) ->
@@ -161,11 +161,11 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void atMostOnceLosesNothingOnCloseThatPollHasNotReturned() {
+  void atMostOnceCloseUndoesTheCommitOfUndeliveredRecords() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3");
     Consumer consumer = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
     consumer.pauseKey("one", bytes("a"));
-    // Time to wait would let poll return what it has stored; whatever it returns is seen.
+    // Any poll may return committed records, so collect them all.
     await()
         .until(
             () -> {
@@ -206,7 +206,7 @@ class ConsumerTest extends ConsumerFixture {
   // ------------------------------------------------------------------------------ credit
 
   @Test
-  void prefetchOneOverManyPartitionsNeverHasTwoInHand() {
+  void prefetchOneLimitsAllPartitionsTogether() {
     cluster.createTopic("twelve", 12);
     for (int p = 0; p < 12; p++) {
       produce("twelve", p, p * 100, 10);
@@ -228,7 +228,7 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(new HashSet<>(seen)).hasSize(120);
   }
 
-  /** Partitions without records must not keep the only credit from one that has many. */
+  /** Empty partitions must not take the only credit from a partition with a backlog. */
   @Test
   void prefetchOneIsNotHeldByLongPollsOfEmptyPartitions() {
     for (int i = 0; i < 60; i++) {
@@ -239,9 +239,9 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(seen).isEqualTo(numbers(0, 60));
   }
 
-  /** A fetch that waits for new records must not keep back what is here and could be released. */
+  /** A long poll must not delay buffered records that have credit. */
   @Test
-  void theEndOfABatchIsNotKeptBackByALongPoll() {
+  void longPollDoesNotDelayTheRestOfABatch() {
     Consumer consumer =
         client.consumer(
             config("one")
@@ -268,7 +268,7 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void theCapOfAPartitionHoldsWhileOthersGoOn() {
+  void perPartitionLimitDoesNotBlockOthers() {
     produce("t", 0, 0, 50);
     produce("t", 1, 100, 50);
     CountDownLatch first = new CountDownLatch(1);
@@ -288,7 +288,7 @@ class ConsumerTest extends ConsumerFixture {
     await().until(() -> seen.size() == 50);
     assertThat(seen).allMatch(v -> Integer.parseInt(v.substring(1)) >= 100);
     assertThat(inside.get(0).get()).isEqualTo(3);
-    // What the cap keeps back is not asked for again and again.
+    // A partition at its limit must not be fetched in a loop.
     int fetches = cluster.seen(ApiKind.FETCH).size();
     await().during(Duration.ofMillis(400)).until(() -> true);
     assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(20);
@@ -297,12 +297,9 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(most.get()).isLessThanOrEqualTo(3);
   }
 
-  /**
-   * Each attempt is a new entry at the end of the log: if all had the same time, a log that takes
-   * longer would never answer one.
-   */
+  /** Each attempt appends a new log entry, so a slow log needs growing attempt timeouts. */
   @Test
-  void aSlowLogAnswersClaimCommitAndRelease() {
+  void claimsCommitsAndReleasesOnASlowLog() {
     produce("one", 0, 0, 1);
     long neededMillis = 8_000;
     cluster.script(

@@ -8,25 +8,24 @@ import java.util.Arrays;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Which letters: the same for every command that takes some. */
+/** The options that select dead letters, shared by show, redrive and purge. */
 final class DeadLetterOptions {
 
-  @Parameters(paramLabel = "TOPIC", description = "The dead-letter topic, TOPIC.GROUP.dlq")
+  @Parameters(paramLabel = "TOPIC", description = "Dead-letter topic, named TOPIC.GROUP.dlq.")
   private String topic;
 
-  @Option(names = "--key", paramLabel = "KEY", description = "Only letters of this key")
+  @Option(names = "--key", paramLabel = "KEY", description = "Select only records with this key.")
   private String key;
 
   @Option(
       names = "--limit",
       paramLabel = "N",
-      description = "At most so many, the oldest of each partition first. Default: all; show: 20")
+      description =
+          "Maximum number of records, oldest first in each partition. Default: all, or 20 for"
+              + " show.")
   private Long limit;
 
-  /**
-   * @param keyOrNull null: of every key
-   * @param maxRecords at least 1
-   */
+  /** Selects up to {@code maxRecords} records with one key, or with any key if it is null. */
   record Selection(String keyOrNull, long maxRecords) {
     static final long ALL = Long.MAX_VALUE;
 
@@ -43,13 +42,11 @@ final class DeadLetterOptions {
     return topic;
   }
 
-  /**
-   * @param maxRecords when nobody says otherwise
-   */
+  /** Returns the selection, limited to {@code maxRecords} if {@code --limit} is absent. */
   Selection selection(long maxRecords) {
-    // Not "0 means all": a script that has counted to 0 would purge everything.
+    // Zero must not mean "all": a script that computes a limit of 0 would purge everything.
     if (limit != null && limit < 1) {
-      throw new UsageException("--limit " + limit + " is below 1; leave it out for the default");
+      throw new UsageException("--limit " + limit + " is below 1; omit it to use the default");
     }
     return new Selection(key, limit == null ? maxRecords : limit);
   }

@@ -23,20 +23,18 @@ import java.util.Map;
 import java.util.stream.LongStream;
 
 /**
- * The dead letters of one topic and group. Those that were redriven or set aside are marked: as
- * processed by a group of this class's own, so they are never handled twice by repeated commands,
- * also one key at a time.
- *
- * <p>Threads: one.
+ * A snapshot of a dead-letter topic. A dead letter is <i>open</i> until it is redriven or purged.
+ * It is then marked as processed in the offsets of an internal consumer group, so that repeated
+ * commands skip it. Not thread-safe.
  */
 public final class DeadLetters {
 
   static final String SUFFIX = ".dlq";
 
-  /** Whose committed offsets are the marks. */
+  /** The consumer group whose offsets mark redriven and purged records. */
   public static final String PROGRESS_GROUP = "millrace-dlq";
 
-  /** Gaps that the broker stores; beyond it letters must be dealt with from the oldest on. */
+  /** The broker's limit on processed ranges above a committed offset. */
   private static final int MAX_RANGES = 1_000;
 
   private static final long POLL_MILLIS = 500;
@@ -54,7 +52,11 @@ public final class DeadLetters {
       throws InterruptedException {
     if (!topic.endsWith(SUFFIX)) {
       throw new UsageException(
-          "'" + topic + "' does not end in " + SUFFIX + "; see the names with dlq list");
+          "'"
+              + topic
+              + "' does not end in "
+              + SUFFIX
+              + "; 'dlq list' shows the dead-letter topics");
     }
     this.client = client;
     this.admin = client.admin();
@@ -84,12 +86,12 @@ public final class DeadLetters {
     return partitions;
   }
 
-  /** In the log, dealt with or not. */
+  /** Returns the number of records in the topic, including marked ones. */
   long stored() {
     return partitions.stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
   }
 
-  /** Not dealt with. */
+  /** Returns the number of records that are neither redriven nor purged. */
   public long open() {
     long open = 0;
     for (TopicPartition tp : partitions) {
@@ -110,12 +112,12 @@ public final class DeadLetters {
     return ends.get(partition);
   }
 
-  /** Takes one letter; false = enough. */
+  /** Receives dead letters until it returns false. */
   interface Visitor {
     boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
   }
 
-  /** Open letters that were there when this was made, each partition in its order. */
+  /** Visits the selected open records of this snapshot, in offset order in each partition. */
   void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
       throws InterruptedException {
     long left = selection.maxRecords();
@@ -152,11 +154,11 @@ public final class DeadLetters {
     return letter.offset() < ends.get(tp) && (mark == null || !mark.isProcessed(letter.offset()));
   }
 
-  /** Letters that are dealt with and not yet marked as such. */
+  /** Collects redriven or purged records and marks them in batches. */
   final class Marker {
     private final Map<TopicPartition, List<ProcessedRange>> pending = new LinkedHashMap<>();
 
-    /** Refuses a letter that could not be marked; to be asked before anything is done with it. */
+    /** Throws if marking the record would exceed the range limit. Call before acting on it. */
     void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
@@ -167,9 +169,9 @@ public final class DeadLetters {
         throw new CommandException(
             "more than "
                 + MAX_RANGES
-                + " separate letters of "
+                + " separate ranges of "
                 + tp
-                + " are dealt with out of order; redrive or purge the oldest ones first");
+                + " would be marked out of order; redrive or purge the oldest ones first");
       }
     }
 
@@ -187,7 +189,7 @@ public final class DeadLetters {
       }
     }
 
-    /** Takes out the spans that only move the end of what is dealt with in order; that end. */
+    /** Removes the ranges that adjoin the committed offset and returns the new committed offset. */
     private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
       CommittedOffset mark = marks.get(tp);
       long below = mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset());
@@ -209,7 +211,7 @@ public final class DeadLetters {
     }
   }
 
-  /** A broker whose memory for groups is used up keeps no spans, and says nothing of it. */
+  /** Verifies a commit. A broker that is out of group memory drops ranges without an error. */
   static void requireMarked(
       TopicPartition tp, List<ProcessedRange> ranges, CommittedOffset markOrNull) {
     long lost =
@@ -222,8 +224,8 @@ public final class DeadLetters {
           Formats.count(lost, "letter")
               + " of "
               + tp
-              + " could not be marked as dealt with and would be redriven again: the broker has no"
-              + " memory left for letters out of order; redrive or purge the oldest ones first");
+              + " could not be marked and would be redriven again: the broker has no memory"
+              + " left for out-of-order ranges; redrive or purge the oldest ones first");
     }
   }
 

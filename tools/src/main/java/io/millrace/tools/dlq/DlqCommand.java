@@ -7,8 +7,9 @@ import picocli.CommandLine.Command;
 @Command(
     name = "dlq",
     description = {
-      "Dead letters: records that a group gave up.",
-      "They stand in topics named TOPIC.GROUP.dlq, with what happened to them in their headers."
+      "Inspect, redrive and purge records that a consumer group failed to process.",
+      "Dead letters are stored in topics named TOPIC.GROUP.dlq, with the failure in their"
+          + " headers."
     },
     subcommands = {
       DlqListCommand.class,

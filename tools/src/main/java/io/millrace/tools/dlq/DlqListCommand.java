@@ -14,7 +14,7 @@ import picocli.CommandLine.Mixin;
 /** {@code millrace dlq list}. */
 @Command(
     name = "list",
-    description = "List the dead-letter topics; open letters are those not redriven or purged.")
+    description = "List dead-letter topics. Open records have not been redriven or purged.")
 final class DlqListCommand implements Callable<Integer> {
   private final CommandContext context;
 

@@ -17,9 +17,9 @@ import picocli.CommandLine.Option;
 @Command(
     name = "purge",
     description = {
-      "Give open dead letters up.",
-      "Without --key and --limit the records themselves are deleted, for good; with one of them the"
-          + " letters are only marked as dealt with, since records go from the oldest on."
+      "Discard open dead letters.",
+      "The records are deleted permanently. With --key or --limit, they are only marked"
+          + " as processed."
     })
 final class DlqPurgeCommand implements Callable<Integer> {
   private static final int MARK_EVERY = 500;
@@ -30,7 +30,7 @@ final class DlqPurgeCommand implements Callable<Integer> {
 
   @Mixin private DeadLetterOptions options;
 
-  @Option(names = "--dry-run", description = "Say how many it would be, and change nothing")
+  @Option(names = "--dry-run", description = "Count the records without changing anything.")
   private boolean dryRun;
 
   DlqPurgeCommand(CommandContext context) {
@@ -47,7 +47,7 @@ final class DlqPurgeCommand implements Callable<Integer> {
       long purged = all ? letters.open() : mark(letters, selection);
       if (all && !dryRun) {
         for (TopicPartition tp : letters.partitions()) {
-          // An offset of before, so that letters that come meanwhile stay.
+          // Use the snapshot's end offset, so that newer dead letters survive.
           Calls.await(client.admin().deleteRecords(tp, letters.end(tp)), connect.requestTimeout());
         }
       }

@@ -22,9 +22,10 @@ import picocli.CommandLine.Option;
 @Command(
     name = "redrive",
     description = {
-      "Send dead letters back to be handled again, oldest first, each key in its order.",
-      "They go to the first retry topic of their group, if it has one, so that no other group gets"
-          + " them; else to the topic they came from. It stops when too many come back."
+      "Send dead letters back for processing, oldest first and in order for each key.",
+      "Records go to the group's first retry topic if it exists. Otherwise they go to the"
+          + " original topic, where every group receives them again. The command stops if too"
+          + " many fail again."
     })
 final class DlqRedriveCommand implements Callable<Integer> {
   private static final long MIN_RETURNED = 5;
@@ -39,7 +40,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       names = "--rate",
       paramLabel = "N",
       defaultValue = "100",
-      description = "Letters per second, 0 = as fast as they are acknowledged. Default: 100")
+      description = "Records per second, or 0 for no limit. Default: 100.")
   private double rate;
 
   @Option(
@@ -47,11 +48,13 @@ final class DlqRedriveCommand implements Callable<Integer> {
       paramLabel = "PERCENT",
       defaultValue = "10",
       description =
-          "Stop when at least 5 letters, and so many percent of those sent, have come back."
-              + " Default: 10")
+          "Stop when this percentage of the sent records, and at least 5, have failed"
+              + " again. Default: 10.")
   private double stopAt;
 
-  @Option(names = "--dry-run", description = "Say what would be sent where, and send nothing")
+  @Option(
+      names = "--dry-run",
+      description = "Show the target topics and counts without sending anything.")
   private boolean dryRun;
 
   DlqRedriveCommand(CommandContext context) {
@@ -66,7 +69,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
               + rate
               + ", --stop-at "
               + stopAt
-              + ": rate is 0 or more, stop-at is above 0 and at most 100");
+              + ": --rate must be 0 or more, and --stop-at must be above 0 and at most 100");
     }
     DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
     String topic = options.topic();
@@ -92,17 +95,17 @@ final class DlqRedriveCommand implements Callable<Integer> {
         context
             .output()
             .message(
-                "the letters wait in "
+                "the records are waiting in "
                     + String.join(", ", result.targets())
-                    + ": nobody is in group "
+                    + ": group "
                     + String.join(", ", emptyGroups)
-                    + " now; they are handled when its consumers run");
+                    + " has no members; start a consumer to process them");
       }
       return result.stopped() ? ExitCodes.FAILED : ExitCodes.OK;
     }
   }
 
-  /** Groups whose letters were sent back, and that have no member to handle them. */
+  /** Returns the groups that have redriven records but no members. */
   private List<String> emptyGroups(MillraceClient client, Redrive.Result result)
       throws InterruptedException {
     GroupAdmin.Listing listing =
@@ -112,7 +115,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
             .filter(group -> group.members() > 0)
             .map(GroupAdmin.Group::name)
             .collect(Collectors.toSet());
-    // What a silent broker knows may be members.
+    // An incomplete listing does not prove that a group is empty.
     return listing.brokerErrors().isEmpty()
         ? result.groups().stream().filter(group -> !activeGroups.contains(group)).toList()
         : List.of();

@@ -19,7 +19,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** {@code millrace dlq show}. */
-@Command(name = "show", description = "Show the open letters of a dead-letter topic.")
+@Command(name = "show", description = "Show the open records of a dead-letter topic.")
 final class DlqShowCommand implements Callable<Integer> {
   private static final int MAX_VALUE_CHARS = 80;
   private static final int DEFAULT_LIMIT = 20;
@@ -30,7 +30,7 @@ final class DlqShowCommand implements Callable<Integer> {
 
   @Mixin private DeadLetterOptions options;
 
-  @Option(names = "--stack", description = "With the stack of the last failure")
+  @Option(names = "--stack", description = "Include the stack trace of the last failure.")
   private boolean stack;
 
   DlqShowCommand(CommandContext context) {
@@ -54,7 +54,7 @@ final class DlqShowCommand implements Callable<Integer> {
                   "firstFailure",
                   "lastFailure",
                   "reason"));
-      // Many lines are no cell of a table; they stand below it.
+      // Stack traces do not fit in table cells.
       boolean stacksBelowTable = stack && context.output().isTable();
       var stacks = new LinkedHashMap<String, String>();
       if (stack && !stacksBelowTable) {
@@ -72,7 +72,9 @@ final class DlqShowCommand implements Callable<Integer> {
           });
       context.output().rows(rows);
       stacks.forEach((letter, text) -> context.output().message("\n" + letter + "  " + text));
-      context.output().message(rows.lines().size() + " of " + letters.open() + " open letters");
+      context
+          .output()
+          .message(rows.lines().size() + " of " + letters.open() + " open dead letters");
     }
     return ExitCodes.OK;
   }

@@ -28,21 +28,18 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * Sends dead letters back to be handled again.
+ * Sends dead letters back for processing.
  *
- * <p>Where to: the first retry topic of their group when there is one, so that no other group gets
- * them; else the topic they came from. Order per key: letters of a key stand in one partition and
- * are sent in its order, each after the receipt of the one before. A letter is marked as redriven
- * after its receipt; when the command dies in between, a few are sent again by the next one.
+ * <p>A record goes to its group's first retry topic, which no other group reads, or to the original
+ * topic if there is no retry topic. Records are sent one at a time to preserve their order, and are
+ * marked after they are acknowledged. After a crash, the next run may resend a few.
  *
- * <p>It stops when too many come back: every letter carries the id of this run, and the dead-letter
- * topic and the later retry topics are watched for it.
- *
- * <p>Threads: one.
+ * <p>Each record carries the ID of this run. The run counts that ID in the dead-letter topic and
+ * the later retry topics, and stops if too many records fail again. Not thread-safe.
  */
 final class Redrive {
 
-  /** Kept through every hop; the run that sent the letter last. */
+  /** The header that identifies the latest run to send a record. */
   static final String RUN = "redrive-run";
 
   private static final int MARK_EVERY = 100;
@@ -63,9 +60,11 @@ final class Redrive {
       long minReturned) {}
 
   /**
-   * @param stopped too many came back
-   * @param targets topics that letters were sent to
-   * @param groups that had given them up
+   * The outcome of a run.
+   *
+   * @param stopped whether too many records failed again
+   * @param targets the topics that received records
+   * @param groups the groups that the records belong to
    */
   record Result(
       long sent, long returned, boolean stopped, Set<String> targets, Set<String> groups) {}
@@ -124,7 +123,8 @@ final class Redrive {
               }
               countReturned(0);
               if (progress.due()) {
-                progress.show(Formats.count(sent, "letter") + " sent, " + returned + " came back");
+                progress.show(
+                    Formats.count(sent, "letter") + " sent, " + returned + " failed again");
               }
               return !tooManyReturned();
             });
@@ -140,7 +140,7 @@ final class Redrive {
     return new Result(sent, returned, stopped, targets, groups);
   }
 
-  /** Where a letter goes. */
+  /** Returns the topic to which a dead letter is sent. */
   String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     String origin = origin(letter, headers);
@@ -193,7 +193,7 @@ final class Redrive {
         0);
   }
 
-  /** The dead letters themselves, and the retry topics behind the one that is sent to. */
+  /** Starts watching the topics in which a redriven record would appear if it failed again. */
   private void watchFromNow() throws InterruptedException {
     String base =
         letters.topic().substring(0, letters.topic().length() - DeadLetters.SUFFIX.length());

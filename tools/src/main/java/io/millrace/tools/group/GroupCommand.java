@@ -27,7 +27,7 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace group ...}. */
 @Command(
     name = "group",
-    description = "List, describe, reset and delete consumer groups, and say what keeps them.",
+    description = "List, describe, diagnose, reset and delete consumer groups.",
     subcommands = {
       GroupCommand.ListGroups.class,
       GroupCommand.Describe.class,
@@ -41,7 +41,7 @@ public final class GroupCommand {
     return switch (phase) {
       case PHASE_EMPTY -> "empty";
       case PHASE_STABLE -> "stable";
-      case PHASE_HANDING_OVER -> "handing over";
+      case PHASE_HANDING_OVER -> "rebalancing";
       default -> "no members";
     };
   }
@@ -52,7 +52,7 @@ public final class GroupCommand {
     }
   }
 
-  /** Brokers and partitions that did not answer. */
+  /** Fails the command if a broker or partition did not respond. */
   static void failIfIncomplete(GroupAdmin.Description description) {
     List<String> missing = new ArrayList<>(description.brokerErrors());
     description.partitions().stream()
@@ -68,7 +68,7 @@ public final class GroupCommand {
     failIfIncomplete(missing);
   }
 
-  @Command(name = "list", description = "List the groups, with their members and lag.")
+  @Command(name = "list", description = "List consumer groups with their member counts and lag.")
   static final class ListGroups implements Callable<Integer> {
     private final CommandContext context;
 
@@ -96,7 +96,7 @@ public final class GroupCommand {
                   "retentionLeftMillis"));
       for (GroupAdmin.Group group : listing.groups()) {
         if (group.name().equals(DeadLetters.PROGRESS_GROUP)) {
-          continue; // Nobody's consumers; what it says is shown by dlq list.
+          continue; // An internal group, covered by 'dlq list'.
         }
         rows.add(
             group.name(),
@@ -115,13 +115,13 @@ public final class GroupCommand {
 
   @Command(
       name = "describe",
-      description = "Show members, committed offsets, claims and lag of a group.")
+      description = "Show a group's members, committed offsets, claims and lag.")
   static final class Describe implements Callable<Integer> {
     private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
-    @Parameters(paramLabel = "GROUP", description = "Name of the group")
+    @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
     private String group;
 
     Describe(CommandContext context) {
@@ -239,18 +239,18 @@ public final class GroupCommand {
   @Command(
       name = "delete",
       description = {
-        "Delete a group: its members, offsets and claims.",
-        "Refused while it has members, which are named; --force removes and fences them."
+        "Delete a consumer group and its committed offsets.",
+        "Fails if the group has members, unless --force is given."
       })
   static final class Delete implements Callable<Integer> {
     private final CommandContext context;
 
     @Mixin private ConnectOptions connect;
 
-    @Parameters(paramLabel = "GROUP", description = "Name of the group")
+    @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
     private String group;
 
-    @Option(names = "--force", description = "Also if it has members: they are fenced")
+    @Option(names = "--force", description = "Remove and fence active members.")
     private boolean force;
 
     Delete(CommandContext context) {
@@ -261,7 +261,7 @@ public final class GroupCommand {
     public Integer call() throws InterruptedException {
       try (MillraceClient client = connect.connect(context)) {
         GroupAdmin groups = client.admin().groups();
-        // A name that nobody knows is a slip of the pen.
+        // Describing the group first rejects a misspelled name.
         GroupAdmin.Description description =
             Calls.await(groups.describe(group), connect.requestTimeout());
         int members =
@@ -275,9 +275,9 @@ public final class GroupCommand {
           context
               .output()
               .message(
-                  "it had "
+                  "the group had "
                       + Formats.count(members, "member")
-                      + "; those that still run join again, and the group begins anew");
+                      + "; any that are still running will rejoin without committed offsets");
         }
       }
       return ExitCodes.OK;

@@ -32,8 +32,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "reset",
     description = {
-      "Set the committed offsets of a group anew, and read them back.",
-      "Refused while it has members, which are named; --force removes and fences them first."
+      "Reset the committed offsets of a consumer group.",
+      "Fails if the group has members, unless --force is given."
     })
 final class ResetCommand implements Callable<Integer> {
 
@@ -41,42 +41,44 @@ final class ResetCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "GROUP", description = "Name of the group")
+  @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
   private String group;
 
   @Option(
       names = "--topic",
       required = true,
       paramLabel = "TOPIC",
-      description = "Whose offsets are set")
+      description = "Topic whose offsets are reset.")
   private String topic;
 
   @Option(
       names = "--partition",
       paramLabel = "P",
-      description = "Only this partition; needed with --to-offset. Default: every partition")
+      description =
+          "Reset only this partition. Required with --to-offset. Default: all partitions.")
   private Integer partition;
 
-  @Option(names = "--force", description = "Also if it has members: they are fenced")
+  @Option(names = "--force", description = "Remove and fence active members.")
   private boolean force;
 
-  /** Where to. */
   private static final class Target {
-    @Option(names = "--to-earliest", description = "To the first record that is there")
+    @Option(names = "--to-earliest", description = "Reset to the log start offset.")
     private boolean earliest;
 
-    @Option(names = "--to-latest", description = "Behind the last record")
+    @Option(
+        names = "--to-latest",
+        description = "Reset to the high watermark, skipping all existing records.")
     private boolean latest;
 
-    @Option(names = "--to-offset", paramLabel = "OFFSET", description = "To this offset")
+    @Option(names = "--to-offset", paramLabel = "OFFSET", description = "Reset to this offset.")
     private Long offset;
 
     @Option(
         names = "--to-time",
         paramLabel = "TIME",
         description =
-            "To the first record from this time on: 2026-01-31T08:00:00Z, a date as 2026-01-31 (its"
-                + " midnight), or @milliseconds. Without a zone that of this machine counts")
+            "Reset to the first record at or after this time: 2026-01-31T08:00:00Z,"
+                + " 2026-01-31 or @epoch-millis. The default time zone is the local one.")
     private String time;
   }
 
@@ -92,7 +94,7 @@ final class ResetCommand implements Callable<Integer> {
     if (target.offset != null && (partition == null || target.offset < 0)) {
       throw new UsageException(
           target.offset < 0
-              ? "--to-offset " + target.offset + " is below 0, the first offset there is"
+              ? "--to-offset " + target.offset + " is below 0"
               : "--to-offset "
                   + target.offset
                   + " needs --partition: each partition has its own offsets");
@@ -114,7 +116,7 @@ final class ResetCommand implements Callable<Integer> {
           && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
         context
             .progress()
-            .step("there was no group " + group + " before; its first consumer begins here");
+            .step("created group " + group + "; its first consumer will start at these offsets");
       }
     }
     return ExitCodes.OK;
@@ -130,7 +132,7 @@ final class ResetCommand implements Callable<Integer> {
       throw new UsageException(
           "--to-time '"
               + target.time
-              + "' is no time; write it as 2026-01-31T08:00:00Z, 2026-01-31 or @milliseconds");
+              + "' is not a valid time; use 2026-01-31T08:00:00Z, 2026-01-31 or @epoch-millis");
     }
   }
 

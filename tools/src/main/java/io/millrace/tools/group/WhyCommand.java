@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace group why}. */
 @Command(
     name = "why",
-    description = "Say for each partition of a group what keeps it from being up to date.")
+    description = "Explain why a consumer group is lagging, and list its idle members.")
 final class WhyCommand implements Callable<Integer> {
 
   private static final int READ_MILLIS = 5000;
@@ -40,7 +40,7 @@ final class WhyCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "GROUP", description = "Name of the group")
+  @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
   private String group;
 
   WhyCommand(CommandContext context) {
@@ -67,7 +67,7 @@ final class WhyCommand implements Callable<Integer> {
     return ExitCodes.OK;
   }
 
-  /** What was given up counts as processed, so lag does not show it. */
+  /** Dead letters count as processed, so the lag does not include them. */
   private void printDeadLetters(MillraceClient client, List<OffsetFetchResult> partitions)
       throws InterruptedException {
     List<String> existing = Calls.await(client.admin().listTopics(), connect.requestTimeout());
@@ -81,7 +81,8 @@ final class WhyCommand implements Callable<Integer> {
       if (open > 0) {
         context
             .output()
-            .message(Formats.count(open, "dead letter") + " in " + topic + ": dlq show " + topic);
+            .message(
+                Formats.count(open, "dead letter") + " in " + topic + "; see: dlq show " + topic);
       }
     }
   }
@@ -111,11 +112,11 @@ final class WhyCommand implements Callable<Integer> {
           "offset "
               + each.getOffset()
               + key(client, each)
-              + " is not processed for "
+              + " has been unprocessed for "
               + Formats.millis(each.getLagMillis())
               + ", "
               + above
-              + " records behind it are");
+              + " later records are processed");
     }
     return reasons;
   }
@@ -135,18 +136,18 @@ final class WhyCommand implements Callable<Integer> {
                           && p.getPartition() == each.getPartition());
       if (pending) {
         reasons.add(
-            "it goes to member "
+            "moves to member "
                 + member.getMember()
                 + " when "
-                + (each.getHolder().isEmpty() ? "its holder" : "member " + each.getHolder())
+                + (each.getHolder().isEmpty() ? "its owner" : "member " + each.getHolder())
                 + " has released it");
         return;
       }
     }
     reasons.add(
         each.getHolder().isEmpty()
-            ? "nobody has claimed it yet"
-            : "member " + each.getHolder() + " works on it");
+            ? "not claimed by any member"
+            : "owned by member " + each.getHolder());
   }
 
   private static void addNotes(
@@ -177,7 +178,7 @@ final class WhyCommand implements Callable<Integer> {
     return note.getText() + ", for " + Formats.millis(note.getSinceMillis());
   }
 
-  /** The key of the first record that is not processed, if it can be read. */
+  /** Describes the key of the first unprocessed record, or returns an empty string. */
   private static String key(MillraceClient client, OffsetFetchResult each) {
     TopicPartition partition = new TopicPartition(each.getTopic(), each.getPartition());
     try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(1))) {

@@ -14,7 +14,7 @@ class DeadLettersTest {
   private static final TopicPartition PARTITION = new TopicPartition("t.g.dlq", 0);
 
   @Test
-  void marksThatABrokerHasNotKeptAreAFailure() {
+  void failsIfTheBrokerDroppedRanges() {
     List<ProcessedRange> dealtWith = List.of(new ProcessedRange(3, 5), new ProcessedRange(8, 10));
 
     assertThatCode(

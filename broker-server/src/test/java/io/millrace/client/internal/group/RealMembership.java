@@ -10,7 +10,7 @@ import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.RefusedClaim;
 import java.util.List;
 
-/** What a consumer makes of the coordinator's answers, for models of a whole group. */
+/** Exposes the client's membership state machine to the broker's group model tests. */
 public final class RealMembership {
 
   /**
@@ -20,11 +20,7 @@ public final class RealMembership {
 
   private final Membership membership = new Membership();
 
-  /**
-   * Adds what the next heartbeat says.
-   *
-   * @return its number
-   */
+  /** Fills in the next heartbeat and returns its number. */
   public long next(GroupHeartbeatRequest.Builder request) {
     Heartbeat heartbeat = membership.next();
     request
@@ -65,12 +61,12 @@ public final class RealMembership {
         claims(changes.claim()), changes.release().stream().map(id -> held(id, 0)).toList());
   }
 
-  /** Returns what is to be claimed now. */
+  /** Returns the partitions to claim now. */
   public List<HeldPartition> released(HeldPartition claim) {
     return claims(membership.released(id(claim), claim.getClaimEpoch()));
   }
 
-  /** Returns what is to be claimed now. */
+  /** Returns the partitions to claim now. */
   public List<HeldPartition> rejected(HeldPartition claim, long fenceEpoch) {
     return claims(membership.rejected(id(claim), claim.getClaimEpoch(), fenceEpoch));
   }

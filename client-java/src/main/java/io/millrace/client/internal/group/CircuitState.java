@@ -6,18 +6,16 @@ import java.util.BitSet;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The circuit breaker of one handler.
+ * The state machine of a {@link CircuitBreaker}.
  *
  * <pre>
- *   CLOSED --share of failures reached--&gt; OPEN --time--&gt; TRYING --share not reached--&gt; CLOSED
- *                                          ^               |
- *                                          +-share reached-+
+ *   CLOSED --too many failures--&gt; OPEN --timeout--&gt; HALF_OPEN --trials pass--&gt; CLOSED
+ *                                  ^                    |
+ *                                  +----trials fail-----+
  * </pre>
  *
- * <p>Calls carry the phase in which they began: one that ends in a later phase says nothing about
- * it.
- *
- * <p>Threads: guarded by its owner; time comes from the caller.
+ * <p>Each transition starts a new phase. The result of an attempt from an earlier phase is ignored.
+ * Not thread-safe.
  */
 final class CircuitState {
 
@@ -45,7 +43,7 @@ final class CircuitState {
     this.failed = new BitSet(config.calls());
   }
 
-  /** The number of the phase, to be given back with the result; -1 = no call now. */
+  /** Returns the phase to report the result with, or -1 if no attempt is allowed now. */
   int begin(long nowNanos) {
     if (state == State.OPEN && nowNanos >= openUntilNanos) {
       enter(State.HALF_OPEN);
@@ -60,7 +58,7 @@ final class CircuitState {
     return phase;
   }
 
-  /** The call was not made, or its end says nothing about what the handler depends on. */
+  /** Ends an attempt that counts as neither a success nor a failure. */
   void ignored(int startPhase) {
     if (state == State.HALF_OPEN && startPhase == phase) {
       trialsStarted--;
@@ -132,17 +130,16 @@ final class CircuitState {
     return state;
   }
 
-  /** When a call may be made again; {@link Ticks#NEVER}: not by time alone. */
+  /** Returns when the open breaker allows trials, or {@link Ticks#NEVER} in other states. */
   long retryNanos() {
     return state == State.OPEN ? openUntilNanos : Ticks.NEVER;
   }
 
-  /** When it left {@link State#CLOSED}; says nothing while it is closed. */
+  /** Returns when the breaker last left {@link State#CLOSED}. */
   long failingSinceNanos() {
     return failingSinceNanos;
   }
 
-  /** How often it has opened. */
   long openCount() {
     return openCount;
   }

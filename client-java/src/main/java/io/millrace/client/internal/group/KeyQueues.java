@@ -12,26 +12,20 @@ import java.util.PriorityQueue;
 import java.util.function.Predicate;
 
 /**
- * Records that wait for a handler: one lane per key, in which they are handled one after the other
- * in the order in which they came, while lanes do not wait for each other. Any number of workers
- * takes from it, so there may be more of them than partitions.
+ * Orders records by key. Each key has a FIFO queue of which only the head can be running, and
+ * different keys never wait for each other.
  *
  * <pre>
- *   lane:  READY --take--&gt; RUNNING --done--&gt; READY, or gone when it is empty
- *            ^                 |
- *            +--&lt;time&gt;-- WAITING &lt;--retryAt    (its first record is tried again)
- *            +-resume--- PAUSED  &lt;--pause       (nothing of it is handled)
+ *   READY --take--&gt; RUNNING --done--&gt; READY, or removed if empty
+ *     ^                |
+ *     +--due-- WAITING &lt;--retryAt
+ *     +-resume- PAUSED &lt;--pause
  * </pre>
  *
- * <p>Lanes are served in the order in which they became ready; after one record a lane goes to the
- * end, so that a long lane starves nobody.
+ * <p>After each record, a key goes to the back of its partition's line in a {@link FairQueue}, so a
+ * long queue cannot starve other keys. Not thread-safe.
  *
- * <p>Owns: the records. They are bounded by who adds: by the credit, and those of paused lanes by
- * the spans of their partition. Memory follows the lanes that hold something.
- *
- * <p>Threads: guarded by its owner; time comes from the caller.
- *
- * @param <T> what is handled
+ * @param <T> the type of the queued items
  */
 final class KeyQueues<T> {
 
@@ -42,7 +36,7 @@ final class KeyQueues<T> {
     PAUSED
   }
 
-  /** One lane; only its identity means something outside. */
+  /** The items of one key. */
   static final class KeyQueue<T> {
     private final OrderingKey key;
     private final ArrayDeque<T> items = new ArrayDeque<>();
@@ -89,17 +83,13 @@ final class KeyQueues<T> {
     queue.items.addLast(item);
   }
 
-  /**
-   * In front of what waits in a lane that does not run; they are older than it.
-   *
-   * @param items in their order
-   */
+  /** Inserts older items, in their order, at the front of a queue that is not running. */
   void addFirst(OrderingKey key, List<T> items) {
     if (isRunning(key)) {
-      throw new IllegalStateException("the first record of the lane is being handled");
+      throw new IllegalStateException("the key queue is running");
     }
     for (T item : items) {
-      // Makes the lane, in which the order is put right below.
+      // Creates the queue if needed. The items are moved to the front below.
       add(key, item);
     }
     KeyQueue<T> queue = queues.get(key);
@@ -111,11 +101,11 @@ final class KeyQueues<T> {
     }
   }
 
-  /** This lane now, whatever it waits for; it must hold something and not run. */
+  /** Starts a key's queue even if it is waiting or paused. */
   KeyQueue<T> take(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     if (queue == null || queue.items.isEmpty() || queue.state == State.RUNNING) {
-      throw new IllegalStateException("the lane is empty, or its first record is being handled");
+      throw new IllegalStateException("the key queue is empty or already running");
     }
     ready.remove(queue);
     waiting.remove(queue);
@@ -124,18 +114,17 @@ final class KeyQueues<T> {
     return queue;
   }
 
-  /** Something of this key is here, or nothing of it is handled. */
+  /** Returns whether the key has items or is paused. */
   boolean contains(OrderingKey key) {
     return queues.containsKey(key);
   }
 
-  /** The first record of this key is being handled. */
   boolean isRunning(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     return queue != null && queue.state == State.RUNNING;
   }
 
-  /** The lane whose first record is to be handled now; null = none. */
+  /** Starts the next ready queue and returns it, or returns null. */
   KeyQueue<T> take(long nowNanos) {
     while (!waiting.isEmpty() && waiting.peek().dueNanos <= nowNanos) {
       makeReady(waiting.poll());
@@ -148,7 +137,7 @@ final class KeyQueues<T> {
     return queue;
   }
 
-  /** It was not handled after all, and is the next again. */
+  /** Undoes {@link #take(long)}, keeping the queue first in its partition. */
   void putBack(KeyQueue<T> queue) {
     running--;
     if (!retireOrPause(queue)) {
@@ -157,7 +146,7 @@ final class KeyQueues<T> {
     }
   }
 
-  /** The first record of a running lane is dealt with. */
+  /** Removes the head of a running queue. */
   void done(KeyQueue<T> queue) {
     running--;
     if (queue.items.pollFirst() != null) {
@@ -168,7 +157,7 @@ final class KeyQueues<T> {
     }
   }
 
-  /** The first record of a running lane is handled again at that time; the others wait for it. */
+  /** Suspends a running queue, with its head still in place, until the given time. */
   void retryAt(KeyQueue<T> queue, long dueNanos) {
     running--;
     if (!retireOrPause(queue)) {
@@ -198,14 +187,14 @@ final class KeyQueues<T> {
 
   private void forget(KeyQueue<T> queue) {
     if (queue.paused) {
-      // A paused key stays known, though nothing of it is here now.
+      // Keep the empty queue, because it records the pause.
       queue.state = State.PAUSED;
     } else {
       queues.remove(queue.key);
     }
   }
 
-  /** From now on nothing of this key is handled; what runs now is finished. */
+  /** Pauses a key. A running item is allowed to finish. */
   void pause(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     if (queue == null) {
@@ -223,7 +212,7 @@ final class KeyQueues<T> {
     }
   }
 
-  /** False when it was not paused. */
+  /** Returns false if the key was not paused. */
   boolean resume(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     if (queue == null || !queue.paused) {
@@ -245,13 +234,13 @@ final class KeyQueues<T> {
     return queue != null && queue.paused;
   }
 
-  /** The youngest record of a key; null = none is here. */
+  /** Returns the key's newest item, or null. */
   T last(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     return queue == null ? null : queue.items.peekLast();
   }
 
-  /** Of each lane that goes on by itself and does not run what is handled next. */
+  /** Returns the heads of all ready and waiting queues. */
   List<T> heads() {
     List<T> heads = new ArrayList<>(ready.size() + waiting.size());
     ready.forEach(queue -> heads.add(queue.first()));
@@ -259,15 +248,15 @@ final class KeyQueues<T> {
     return heads;
   }
 
-  /** Waiting records of a key, the running one included; the first of them is handled next. */
+  /** Returns the key's items in order, including a running one. */
   List<T> items(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     return queue == null ? List.of() : List.copyOf(queue.items);
   }
 
   /**
-   * Takes out what nobody may handle any more. A record that is being handled stays the first of
-   * its lane until {@link #done}: whoever handles it must not be overtaken by a later owner's.
+   * Removes and returns the matching items. A running item stays until {@link #done}, so that its
+   * key cannot run twice at once when the partition is assigned again.
    */
   List<T> remove(Predicate<T> filter) {
     List<T> removed = new ArrayList<>();
@@ -296,13 +285,13 @@ final class KeyQueues<T> {
       waiting.remove(queue);
       forget(queue);
     } else if (queue.state == State.WAITING && queue.items.peekFirst() != firstBefore) {
-      // What waited for its next try is gone; the one behind it need not wait.
+      // The backoff belonged to the removed head.
       waiting.remove(queue);
       makeReady(queue);
     }
   }
 
-  /** When a waiting lane becomes ready; {@link Ticks#NEVER} = none waits. */
+  /** Returns when the next waiting queue becomes ready, or {@link Ticks#NEVER}. */
   long nextDueNanos() {
     return waiting.isEmpty() ? Ticks.NEVER : waiting.peek().dueNanos;
   }
@@ -311,7 +300,7 @@ final class KeyQueues<T> {
     return !ready.isEmpty();
   }
 
-  /** Records here, those being handled and those of paused lanes included. */
+  /** Returns the number of items, including running and paused ones. */
   int size() {
     return size;
   }

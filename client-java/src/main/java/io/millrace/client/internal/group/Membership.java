@@ -8,30 +8,29 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What a member of a group tells the coordinator and is told by it: which partitions it may work
- * on, which it gives back, and which are gone.
+ * Reconciles the partitions that a member holds with the coordinator's target assignment.
  *
- * <p>HeldNeverLacks: from the moment an answer assigns a partition until {@link #released}, every
- * heartbeat lists it as held, so that nobody else is given it while records of it may still be
- * handled or committed here. Only when the coordinator has removed the member everything is gone at
- * once: then claims of others fence what may still be under way.
+ * <p>Every heartbeat lists a partition as held from its assignment until {@link #released}, so the
+ * coordinator does not give it to another member while records may still be processed here. Only
+ * {@link #removed} drops partitions at once; the new owners' claims then fence any late commits.
  *
- * <p>Answers are taken over as a whole and only forwards: one that was asked for before the last
- * one taken over is dropped.
- *
- * <p>Threads: guarded by its owner. No clock, no network.
+ * <p>A pure state machine without I/O or a clock. Not thread-safe.
  */
 final class Membership {
 
-  /** A partition by the identity of its topic. */
+  /** Identifies a partition by topic ID, which changes when a topic is recreated. */
   record PartitionId(ByteString topicId, int partition) {}
 
-  /** As an answer says it. */
+  /**
+   * An entry of the target assignment.
+   *
+   * @param fromStart whether the partition is newer than the group and is read from its beginning
+   */
   record Assigned(PartitionId id, String topic, long claimEpoch, boolean fromStart) {}
 
   record Rejected(PartitionId id, long fenceEpoch) {}
 
-  /** What is to be said. */
+  /** The content of a heartbeat request. {@code number} orders the responses. */
   record Heartbeat(
       long number,
       boolean join,
@@ -41,11 +40,11 @@ final class Membership {
       List<Rejected> rejected) {}
 
   /**
-   * What an answer changes.
+   * The actions that the member must take.
    *
-   * @param claim to be claimed and worked on
-   * @param release to be finished and given back, then {@link #released}
-   * @param lost not the member's any more
+   * @param claim partitions to claim and consume
+   * @param release partitions to finish, commit and pass to {@link #released}
+   * @param lost partitions to drop immediately
    */
   record Changes(List<Assigned> claim, List<PartitionId> release, List<PartitionId> lost) {
     static final Changes NONE = new Changes(List.of(), List.of(), List.of());
@@ -77,7 +76,7 @@ final class Membership {
     return new Heartbeat(++number, !joined, revision, epoch, list, List.copyOf(rejected.values()));
   }
 
-  /** Takes over an answer without error. */
+  /** Applies a successful heartbeat response, unless a newer one has been applied. */
   Changes onResponse(
       long requestNumber,
       long newEpoch,
@@ -115,7 +114,7 @@ final class Membership {
     return wanted != null && wanted.claimEpoch() == claimEpoch;
   }
 
-  /** Assigned, and not held yet: from now on it is. */
+  /** Marks newly assigned partitions as held and returns them. */
   private List<Assigned> claimable() {
     List<Assigned> claim = new ArrayList<>();
     for (Assigned wanted : target.values()) {
@@ -129,10 +128,9 @@ final class Membership {
   }
 
   /**
-   * Nothing of the partition is handled or committed here any more. The next heartbeat should go
-   * out at once.
+   * Records that the member has finished with a partition.
    *
-   * @return what can be claimed now: the same partition, when it was assigned again meanwhile
+   * @return partitions to claim now, including this one if it has been assigned again
    */
   List<Assigned> released(PartitionId id, long claimEpoch) {
     Held current = held.get(id);
@@ -141,16 +139,16 @@ final class Membership {
     }
     held.remove(id);
     if (!current.releasing && isTarget(id, claimEpoch)) {
-      // Given back though the coordinator did not ask for it: not to be claimed again because of
-      // that. What it took away and assigned again meanwhile is, also with the same epoch.
+      // The member dropped the partition on its own initiative and must not claim it again. A
+      // partition that was revoked and then reassigned is claimed again, even with the same epoch.
       target.remove(id);
     }
     return claimable();
   }
 
   /**
-   * The partition refused this claim, because of a newer one. If it is assigned with this epoch
-   * still, the coordinator is told and gives a newer one.
+   * Records a fenced claim. While that epoch is still assigned, heartbeats report the fence so that
+   * the coordinator issues a higher epoch.
    */
   List<Assigned> rejected(PartitionId id, long claimEpoch, long fenceEpoch) {
     if (isTarget(id, claimEpoch)) {
@@ -160,7 +158,7 @@ final class Membership {
     return released(id, claimEpoch);
   }
 
-  /** The coordinator does not know this member, or not any more: everything is gone. */
+  /** Drops all partitions. The next heartbeat joins the group again. */
   Changes removed() {
     List<PartitionId> lost = List.copyOf(held.keySet());
     held.clear();
@@ -171,7 +169,7 @@ final class Membership {
     revision = 0;
     epoch = 0;
     pending = 0;
-    // Answers to what was asked before say nothing about the next membership.
+    // Ignore responses to heartbeats of the old membership.
     appliedNumber = number;
     return new Changes(List.of(), List.of(), lost);
   }
@@ -188,7 +186,7 @@ final class Membership {
     return held.size();
   }
 
-  /** Partitions that come when their present holder has released them. */
+  /** Returns the number of assigned partitions that other members have yet to release. */
   int pending() {
     return pending;
   }

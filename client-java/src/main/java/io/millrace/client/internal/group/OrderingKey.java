@@ -5,20 +5,18 @@ import io.millrace.client.consumer.Ordering;
 import java.util.Arrays;
 
 /**
- * What is handled in order: a key, a partition, or a single record.
+ * Identifies records that must be processed in order. Keys are compared by their bytes rather than
+ * by a hash, so different keys never wait for each other.
  *
- * <p>Equality is that of the key's bytes, not of some hash of it: two keys never wait for each
- * other, and how keys are spread over lanes has nothing to do with how they are spread over
- * partitions.
- *
- * @param scope topic of the key; for a partition or a single record also its number and offset
- * @param key null: the whole scope
+ * @param scope a topic, a partition or a single record
+ * @param key the record key, or null for the whole scope
  */
 record OrderingKey(String scope, byte[] key) {
 
   /**
-   * @param topic in which the record was produced: a key is one lane also when some of its records
-   *     come from a retry topic
+   * Returns a record's ordering key.
+   *
+   * @param topic the original topic, so that records from retry topics share their key's queue
    */
   static OrderingKey of(Ordering ordering, String topic, ConsumerRecord<byte[], byte[]> record) {
     if (ordering == Ordering.PARTITION) {
@@ -29,7 +27,7 @@ record OrderingKey(String scope, byte[] key) {
         : unordered(record);
   }
 
-  /** A record that waits for no other. */
+  /** Returns a key that no other record has. */
   static OrderingKey unordered(ConsumerRecord<byte[], byte[]> record) {
     return new OrderingKey(record.topic() + '/' + record.partition() + '/' + record.offset(), null);
   }
@@ -41,7 +39,7 @@ record OrderingKey(String scope, byte[] key) {
 
   @Override
   public int hashCode() {
-    // Keys that differ in few bits, as counters do, must not fall together in a table: mixed well.
+    // The MurmurHash3 finalizer spreads similar keys, such as counters, across buckets.
     int h = 31 * scope.hashCode() + Arrays.hashCode(key);
     h ^= h >>> 16;
     h *= 0x85ebca6b;

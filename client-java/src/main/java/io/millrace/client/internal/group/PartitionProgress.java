@@ -10,24 +10,19 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Which records of one partition a member has been given and has not processed, and so which ones
- * are done.
+ * Tracks which records of a partition are processed when they finish out of order.
  *
  * <pre>
- *   done | open  done  open | done             known   | not looked at
- *        committed          |     position             known: done by an earlier owner
+ *   done | open  done  open  done | unread  inherited  unread
+ *        ^ committed              ^ position
  * </pre>
  *
- * <p>Only what is open is kept: every offset below the position that is not open is done, or never
- * was a record. So gaps cost nothing and need no care.
+ * <p>Only open offsets, which are taken but not done, are stored. Every other offset below the
+ * position is done or holds no record. Inherited ranges were processed by a previous owner.
  *
- * <p>Owns: open offsets and the spans that an earlier owner had done above its committed offset.
- * Both are bounded together: {@link #current} never has more than {@code maxSpans} spans, in
- * whatever order records are processed from here on, so that a restart from a commit is always
- * exact. At the bound {@link #mayTake} says no until the oldest open record is done; one record may
- * always be open.
- *
- * <p>Threads: guarded by its owner.
+ * <p>With n open offsets and k inherited ranges, a commit needs at most n + k ranges in any
+ * completion order. {@link #mayTake} keeps that sum within {@code maxRanges}, so every commit is
+ * exact. Not thread-safe.
  */
 final class PartitionProgress {
 
@@ -46,30 +41,30 @@ final class PartitionProgress {
     skipInherited();
   }
 
-  /** The next offset to look at: everything below was taken, is known, or is not there. */
+  /** Returns the next offset to read. */
   long position() {
     return position;
   }
 
-  /** Done by an earlier owner: must not be given to anybody again. */
+  /** Returns whether a previous owner has already processed the record. */
   boolean isInherited(long offset) {
     Map.Entry<Long, Long> range = inherited.floorEntry(offset);
     return range != null && offset < range.getValue();
   }
 
-  /** Whether one more record may be open without risking an inexact commit. */
+  /** Returns whether another record may be open. One is always allowed, to ensure progress. */
   boolean mayTake() {
     return open.isEmpty() || open.size() + inherited.size() < maxRanges;
   }
 
-  /** A record is given to the application. In ascending order of offsets. */
+  /** Opens a record. Offsets must ascend. */
   void take(long offset) {
     if (offset < position || isInherited(offset)) {
       throw new IllegalArgumentException(
-          "offset " + offset + " was dealt with already: the position is " + position);
+          "offset " + offset + " was already taken or processed; the position is " + position);
     }
     if (!mayTake()) {
-      throw new IllegalStateException(open.size() + " open records are as many as can be noted");
+      throw new IllegalStateException(open.size() + " open records have reached the range limit");
     }
     open.add(offset);
     inherited.headMap(offset).clear();
@@ -78,7 +73,7 @@ final class PartitionProgress {
     version++;
   }
 
-  /** False when it was not open. */
+  /** Marks a record as processed. Returns false if it was not open. */
   boolean done(long offset) {
     boolean removed = open.remove(offset);
     if (removed) {
@@ -87,7 +82,7 @@ final class PartitionProgress {
     return removed;
   }
 
-  /** These were done too early; false = there would be too many spans, and nothing has changed. */
+  /** Undoes {@link #done}. Returns false without a change if that needs too many ranges. */
   boolean reopen(Collection<Long> offsets) {
     open.addAll(offsets);
     if (current().above().size() > maxRanges) {
@@ -99,8 +94,8 @@ final class PartitionProgress {
   }
 
   /**
-   * There is no record from the position up to here. Noted only while nothing is open: before that
-   * it would be one more span.
+   * Advances the position over offsets that hold no records. Ignored while records are open,
+   * because it would need another range.
    */
   void skipTo(long offset) {
     if (open.isEmpty() && offset > position) {
@@ -129,7 +124,7 @@ final class PartitionProgress {
     return open.size();
   }
 
-  /** The oldest record that holds the committed offset back; -1 = none. */
+  /** Returns the lowest open offset, or -1. */
   long oldestOpen() {
     return open.isEmpty() ? -1 : open.first();
   }
@@ -138,7 +133,7 @@ final class PartitionProgress {
     return open.isEmpty() ? position : open.first();
   }
 
-  /** Another number = {@link #current} may have changed. */
+  /** Returns a counter that increases whenever {@link #current} may have changed. */
   long version() {
     return version;
   }

@@ -4,10 +4,10 @@ import io.millrace.client.admin.ProcessedRange;
 import java.util.List;
 
 /**
- * What a group has done with a partition, as it is committed: every record below {@code committed},
- * and those in the spans above it.
+ * A group's progress in one partition, as stored by a commit.
  *
- * @param above ascending, apart from each other and from {@code committed}
+ * @param committed all records below this offset are processed
+ * @param above further processed ranges, ascending and not adjacent
  */
 record ProcessedOffsets(long committed, List<ProcessedRange> above) {
 

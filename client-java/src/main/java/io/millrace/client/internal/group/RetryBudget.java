@@ -4,15 +4,13 @@ import io.millrace.client.consumer.RetryInPlace;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How many retries in place are affordable: a share of the successes, and a few every second. When
- * most calls fail, successes and with them the budget dry up, and retries do not double the load on
- * what is failing already.
- *
- * <p>Threads: guarded by its owner; time comes from the caller.
+ * A token bucket that limits retries in place. It gains tokens from successes and at a fixed rate,
+ * so retries slow down when most records fail (Google, <i>Site Reliability Engineering</i>, chapter
+ * 21). Not thread-safe.
  */
 final class RetryBudget {
 
-  /** What can be saved up: this many seconds of the steady part, and at least some. */
+  /** The capacity, in seconds of the fixed rate. */
   private static final double BURST_SECONDS = 10;
 
   private static final double MIN_CAPACITY = 10;

@@ -7,18 +7,16 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
 /**
- * What comes next for a record that failed; see {@link FailurePolicy}.
- *
- * <p>Owns: the retry budget. Threads: guarded by its owner; time and chance come from outside.
+ * Chooses the next step of the {@link FailurePolicy} for a failed record and keeps the retry
+ * budget. Not thread-safe, except for {@link #classify}.
  */
 final class RetryPlanner {
 
   sealed interface Step {}
 
-  /** The handler is called again after this time. */
   record Retry(long delayNanos) implements Step {}
 
-  /** To the n-th retry topic, 1 = the first; not to be handled before the delay is over. */
+  /** Move the record to a retry topic. Stages start at 1. */
   record ToRetryTopic(int stage, long delayMillis) implements Step {}
 
   record GiveUp(FailurePolicy.Action action) implements Step {}
@@ -30,7 +28,7 @@ final class RetryPlanner {
   private final DoubleSupplier random;
 
   /**
-   * @param random from 0 to 1, exclusive
+   * @param random returns values from 0 (inclusive) to 1 (exclusive)
    */
   RetryPlanner(FailurePolicy policy, DoubleSupplier random, long nowNanos) {
     this.policy = policy;
@@ -50,7 +48,7 @@ final class RetryPlanner {
       FailureKind kind = policy.classifier().apply(failure);
       return kind == null ? FailureKind.UNKNOWN : kind;
     } catch (Throwable e) {
-      // Whatever it throws, an Error or the failure itself: a worker never ends by it.
+      // The classifier may have rethrown its argument.
       if (e != failure) {
         failure.addSuppressed(e);
       }
@@ -59,8 +57,8 @@ final class RetryPlanner {
   }
 
   /**
-   * @param attempts calls of the handler for this record since it was fetched, this one included
-   * @param stage of the retry topic that it is in, 0 = none
+   * @param attempts attempts since the record was fetched, including the one that just failed
+   * @param stage the retry topic that the record came from, or 0
    */
   Step nextStep(FailureKind kind, int attempts, int stage, long nowNanos) {
     if (kind == FailureKind.PERMANENT) {
@@ -77,7 +75,7 @@ final class RetryPlanner {
         return new Retry(delayNanos(attempts));
       }
       if (!moreTopics) {
-        // No reason to give a record up: only to be slow.
+        // An exhausted budget slows retries down but does not end them.
         return new Retry(jittered(inPlace.maxDelayMillis()));
       }
     }

@@ -31,7 +31,7 @@ class CircuitStateTest {
   }
 
   @Test
-  void opensAtTheShareOfTheLastCalls() {
+  void opensAtTheFailureRatio() {
     for (int i = 0; i < 10; i++) {
       call(i < 3, 0);
     }
@@ -43,7 +43,7 @@ class CircuitStateTest {
   }
 
   @Test
-  void isNotJudgedByFewCalls() {
+  void staysClosedUntilTheWindowIsFull() {
     for (int i = 0; i < 9; i++) {
       call(false, 0);
     }
@@ -51,7 +51,7 @@ class CircuitStateTest {
   }
 
   @Test
-  void makesNoCallWhileOpenThenAFewTrials() {
+  void rejectsAttemptsWhileOpenThenAllowsTrials() {
     open();
     assertThat(circuit.begin(OPEN_NANOS - 1)).isNegative();
     assertThat(circuit.retryNanos()).isEqualTo(OPEN_NANOS);
@@ -62,7 +62,7 @@ class CircuitStateTest {
     assertThat(circuit.state()).isEqualTo(State.HALF_OPEN);
     circuit.succeeded(second);
     assertThat(circuit.state()).isEqualTo(State.CLOSED);
-    // Nothing of before counts.
+    // The window has been reset.
     for (int i = 0; i < 9; i++) {
       call(false, OPEN_NANOS);
     }
@@ -70,7 +70,7 @@ class CircuitStateTest {
   }
 
   @Test
-  void trialsThatFailOpenItAgain() {
+  void failedTrialsReopen() {
     open();
     call(false, OPEN_NANOS);
     assertThat(circuit.state()).isEqualTo(State.HALF_OPEN);
@@ -81,9 +81,9 @@ class CircuitStateTest {
     assertThat(circuit.failingSinceNanos()).isZero();
   }
 
-  /** A handler that often fails, but not nearly always, must not be left alone for good. */
+  /** A handler that fails often, but below the ratio, must not stay suspended. */
   @Test
-  void trialsAreJudgedByTheSameShare() {
+  void trialsUseTheSameFailureRatio() {
     open();
     call(false, OPEN_NANOS);
     call(true, OPEN_NANOS);
@@ -91,7 +91,7 @@ class CircuitStateTest {
   }
 
   @Test
-  void aTrialThatSaysNothingMakesRoomForAnother() {
+  void ignoredTrialAllowsAnother() {
     open();
     int first = circuit.begin(OPEN_NANOS);
     circuit.begin(OPEN_NANOS);

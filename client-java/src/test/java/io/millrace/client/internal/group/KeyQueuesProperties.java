@@ -14,7 +14,7 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
-/** Any number of workers that finish in any order, retries, pauses, removals. */
+/** Checks key order under random completions, retries, pauses and removals. */
 class KeyQueuesProperties {
 
   private record Item(int key, int number, boolean stale) {}
@@ -51,7 +51,7 @@ class KeyQueuesProperties {
               assertThat(running.stream().map(l -> l.first().key())).doesNotContain(item.key());
               running.add(queue);
             } else if (!drain) {
-              // Something ready and a free worker imply an answer.
+              // A ready queue would have been returned.
               assertThat(queues.hasReady()).isFalse();
             }
           }

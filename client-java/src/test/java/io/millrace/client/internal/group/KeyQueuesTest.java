@@ -30,7 +30,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void recordsOfAKeyRunOneAfterTheOtherAndOtherKeysDoNotWait() {
+  void runsOneRecordPerKeyAtATime() {
     queues.add(key("a"), "a1");
     queues.add(key("a"), "a2");
     queues.add(key("b"), "b1");
@@ -52,7 +52,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void aLongLaneStarvesNobody() {
+  void longQueueDoesNotStarveOtherKeys() {
     queues.add(key("a"), "a1");
     queues.add(key("a"), "a2");
     queues.add(key("a"), "a3");
@@ -63,7 +63,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void aRetryWaitsWithoutAWorkerAndItsKeyWaitsWithIt() {
+  void retryBlocksOnlyItsKey() {
     queues.add(key("a"), "a1");
     queues.add(key("a"), "a2");
     queues.retryAt(queues.take(0), 50);
@@ -77,7 +77,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void aPausedKeyKeepsItsRecordsInOrderAndLaterOnesJoinThem() {
+  void pausedKeyKeepsItsRecordsInOrder() {
     queues.add(key("a"), "a1");
     KeyQueue<String> running = queues.take(0);
     queues.pause(key("a"));
@@ -97,7 +97,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void aKeyCanBePausedBeforeItsFirstRecordAndStaysPausedWhenItIsEmpty() {
+  void emptyKeyStaysPaused() {
     queues.pause(key("a"));
     queues.add(key("a"), "a1");
     assertThat(queues.take(0)).isNull();
@@ -110,7 +110,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void whatRunsIsNotRemovedAndIsNotOvertaken() {
+  void runningItemIsNeitherRemovedNorOvertaken() {
     queues.add(key("a"), "old1");
     queues.add(key("a"), "old2");
     KeyQueue<String> running = queues.take(0);
@@ -123,7 +123,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void whenTheRecordThatWaitedIsRemovedTheNextNeedNotWait() {
+  void removingTheHeadCancelsItsBackoff() {
     queues.add(key("a"), "old");
     queues.retryAt(queues.take(0), 1_000);
     queues.add(key("a"), "new");
@@ -133,14 +133,14 @@ class KeyQueuesTest {
   }
 
   @Test
-  void whatIsGivenBackIsTheNextAgain() {
+  void putBackKeepsTheQueueFirst() {
     queues.add(key("a"), "a1");
     queues.add(key("b"), "b1");
     queues.putBack(queues.take(0));
     assertThat(takeAndFinish(0)).isEqualTo("a1");
   }
 
-  /** A partitioner takes the hash modulo the number of partitions; keys of one must not collide. */
+  /** Keys that share a partition must not also share hash buckets. */
   @Test
   void keysThatDifferInFewBitsHashApart() {
     Set<Integer> buckets = new HashSet<>();
@@ -151,7 +151,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void olderRecordsGoInFrontAndTheLaneIsTakenAtOnce() {
+  void addFirstPutsOlderItemsInFront() {
     queues.add(key("a"), "a3");
     queues.add(key("b"), "b1");
     queues.addFirst(key("a"), List.of("a1", "a2"));
@@ -174,7 +174,7 @@ class KeyQueuesTest {
   }
 
   @Test
-  void aPausedOrWaitingLaneIsTakenTooAndGoesBackToWhatItWas() {
+  void takesAPausedOrWaitingQueueByKey() {
     queues.pause(key("a"));
     assertThat(queues.contains(key("a"))).isTrue();
     queues.addFirst(key("a"), List.of("a1"));

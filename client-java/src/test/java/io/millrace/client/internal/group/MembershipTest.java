@@ -30,7 +30,7 @@ class MembershipTest {
   }
 
   @Test
-  void joinsUntilItIsAnsweredThenStaysWithWhatItWasGiven() {
+  void joinsUntilTheFirstResponse() {
     assertThat(member.next().join()).isTrue();
     Heartbeat join = member.next();
     assertThat(join.join()).isTrue();
@@ -47,13 +47,13 @@ class MembershipTest {
   }
 
   @Test
-  void whatIsTakenAwayIsHeldUntilItIsReleased() {
+  void revokedPartitionIsHeldUntilReleased() {
     answer(8, assigned(P0, 8), assigned(P1, 8));
     Changes changes = answer(9, assigned(P1, 8));
     assertThat(changes.release()).containsExactly(P0);
     assertThat(changes.claim()).isEmpty();
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 8L, P1, 8L));
-    // Said again: it is being released already.
+    // A repeated revocation changes nothing.
     assertThat(answer(9, assigned(P1, 8)).release()).isEmpty();
 
     assertThat(member.released(P0, 8)).isEmpty();
@@ -61,7 +61,7 @@ class MembershipTest {
   }
 
   @Test
-  void whatComesBackWithANewEpochIsClaimedWhenTheOldOneIsReleased() {
+  void newEpochIsClaimedAfterTheOldOneIsReleased() {
     answer(8, assigned(P0, 8));
     assertThat(answer(9).release()).containsExactly(P0);
     Changes again = answer(12, assigned(P0, 12));
@@ -70,13 +70,13 @@ class MembershipTest {
 
     assertThat(member.released(P0, 8)).containsExactly(assigned(P0, 12));
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 12L));
-    // A late word of the first life changes nothing.
+    // A late release of the old epoch changes nothing.
     assertThat(member.released(P0, 8)).isEmpty();
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 12L));
   }
 
   @Test
-  void whatComesBackWithTheSameEpochIsClaimedAgainWhenItIsReleased() {
+  void reassignedEpochIsClaimedAgainAfterRelease() {
     answer(8, assigned(P0, 8));
     assertThat(answer(8).release()).containsExactly(P0);
     assertThat(answer(8, assigned(P0, 8)).claim()).isEmpty();
@@ -85,14 +85,14 @@ class MembershipTest {
   }
 
   @Test
-  void whatTheMemberGivesBackByItselfIsNotClaimedAgain() {
+  void voluntarilyReleasedPartitionIsNotClaimedAgain() {
     answer(8, assigned(P0, 8));
     assertThat(member.released(P0, 8)).isEmpty();
     assertThat(member.next().held()).isEmpty();
   }
 
   @Test
-  void anOlderAnswerChangesNothing() {
+  void ignoresOlderResponses() {
     long first = member.next().number();
     long second = member.next().number();
     member.onResponse(second, 9, 200, List.of(assigned(P0, 9)), 0);
@@ -105,20 +105,20 @@ class MembershipTest {
   }
 
   @Test
-  void theSameAnswerTwiceChangesNothing() {
+  void ignoresDuplicateResponses() {
     member.onResponse(member.next().number(), 9, 200, List.of(assigned(P0, 9)), 0);
     Changes again = member.onResponse(member.next().number(), 9, 200, List.of(assigned(P0, 9)), 0);
     assertThat(again).isEqualTo(Changes.NONE);
   }
 
   @Test
-  void aRefusedClaimIsReportedUntilANewEpochComes() {
+  void reportsARejectedClaimUntilANewEpochArrives() {
     answer(8, assigned(P0, 8));
     assertThat(member.rejected(P0, 8, 20)).isEmpty();
     Heartbeat report = member.next();
     assertThat(report.rejected()).containsExactly(new Rejected(P0, 20));
     assertThat(report.held()).isEmpty();
-    // Not claimed again with the epoch that was refused.
+    // The rejected epoch is not claimed again.
     assertThat(answer(9, assigned(P0, 8)).claim()).isEmpty();
     assertThat(member.next().rejected()).hasSize(1);
 
@@ -127,7 +127,7 @@ class MembershipTest {
   }
 
   @Test
-  void aClaimRefusedAfterThePartitionWentElsewhereIsNotReported() {
+  void doesNotReportARejectedClaimAfterRevocation() {
     answer(8, assigned(P0, 8));
     answer(9);
     member.rejected(P0, 8, 9);
@@ -137,7 +137,7 @@ class MembershipTest {
   }
 
   @Test
-  void whenItIsRemovedEverythingIsGoneAndItJoinsAgain() {
+  void removedMemberLosesAllPartitionsAndRejoins() {
     answer(8, assigned(P0, 8));
     long asked = member.next().number();
     assertThat(member.removed().lost()).containsExactly(P0);

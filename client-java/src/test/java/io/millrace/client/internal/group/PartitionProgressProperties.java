@@ -14,15 +14,14 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
 /**
- * A partition with gaps, one record of a paused key, records processed in any order, commits whose
- * answers are lost, and members that die: whoever takes over goes on exactly where the last stored
- * commit says.
+ * Checks that a new owner resumes exactly from the last commit, despite offset gaps, a paused key,
+ * out-of-order processing, lost commit responses and crashes.
  */
 class PartitionProgressProperties {
 
   private static final int LOG_END = 120;
 
-  /** What the broker keeps. */
+  /** The broker's stored progress. */
   private static final class Stored {
     ProcessedOffsets processed = new ProcessedOffsets(0, List.of());
     final Set<Long> done = new HashSet<>();
@@ -53,7 +52,7 @@ class PartitionProgressProperties {
   }
 
   @Property(tries = 400)
-  void everyRecordIsProcessedAndWhatIsStoredNeverComesAgain(
+  void processesEveryRecordAndNeverRedeliversCommittedOnes(
       @ForAll long seed,
       @ForAll @IntRange(min = 0, max = LOG_END) int offsets,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
@@ -117,7 +116,7 @@ class PartitionProgressProperties {
         underWay = ledger.next();
       } else if (what == 3 && underWay != null) {
         if (random.nextInt(4) == 0) {
-          // No answer: it may be stored or not.
+          // The response is lost, so the commit may or may not be stored.
           if (random.nextBoolean()) {
             stored.store(underWay);
           }

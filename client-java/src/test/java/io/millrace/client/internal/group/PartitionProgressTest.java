@@ -20,7 +20,7 @@ class PartitionProgressTest {
   }
 
   @Test
-  void theOldestOpenRecordHoldsTheCommittedOffsetAndTheOthersBecomeSpans() {
+  void commitsTheOldestOpenOffsetAndRangesAboveIt() {
     PartitionProgress progress = from(10);
     take(progress, 10, 11, 12, 13, 14);
     progress.done(11);
@@ -53,7 +53,7 @@ class PartitionProgressTest {
   }
 
   @Test
-  void whatAnEarlierOwnerHasDoneIsKnownAndStaysInEveryCommit() {
+  void inheritedRangesStayInEveryCommit() {
     PartitionProgress progress = from(5, new ProcessedRange(6, 8), new ProcessedRange(20, 30));
     assertThat(progress.isInherited(5)).isFalse();
     assertThat(progress.isInherited(7)).isTrue();
@@ -76,14 +76,14 @@ class PartitionProgressTest {
   }
 
   @Test
-  void whatIsKnownRightAtThePositionMovesIt() {
+  void inheritedRangeAtThePositionAdvancesIt() {
     PartitionProgress progress = from(5, new ProcessedRange(5, 8), new ProcessedRange(8, 9));
     assertThat(progress.position()).isEqualTo(9);
     assertThat(progress.current()).isEqualTo(new ProcessedOffsets(9, List.of()));
   }
 
   @Test
-  void aGapThatEndsInsideWhatIsKnownEndsBehindIt() {
+  void skipIntoAnInheritedRangeMovesPastIt() {
     PartitionProgress progress = from(0, new ProcessedRange(10, 20), new ProcessedRange(40, 50));
     progress.skipTo(15);
     assertThat(progress.current())
@@ -91,7 +91,7 @@ class PartitionProgressTest {
   }
 
   @Test
-  void atTheBoundNoMoreIsTakenUntilTheOldestIsDone() {
+  void takesNoMoreRecordsAtTheRangeLimit() {
     PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 3);
     take(progress, 0, 1, 2);
     assertThat(progress.mayTake()).isFalse();
@@ -100,9 +100,9 @@ class PartitionProgressTest {
     assertThat(progress.mayTake()).isTrue();
   }
 
-  /** As many spans as can be stored, and nothing open: the first hole must still be taken. */
+  /** With the maximum number of inherited ranges, the first gap must still be processed. */
   @Test
-  void aFullCommitIsNoDeadEnd() {
+  void makesProgressFromAFullCommit() {
     PartitionProgress progress =
         new PartitionProgress(
             new ProcessedOffsets(0, List.of(new ProcessedRange(2, 3), new ProcessedRange(4, 5))),
@@ -119,7 +119,7 @@ class PartitionProgressTest {
   }
 
   @Test
-  void whatWasDoneTooEarlyIsOpenAgainUnlessACommitHasNoRoomForIt() {
+  void reopensRecordsOnlyWithinTheRangeLimit() {
     PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 2);
     for (long offset = 0; offset < 8; offset++) {
       progress.take(offset);

@@ -48,7 +48,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void whatCanNeverSucceedIsNotTriedAgain() {
+  void permanentFailureIsNotRetried() {
     assertThat(steps(new FailurePolicy()).nextStep(PERMANENT, 1, 0, 0))
         .isEqualTo(new GiveUp(Action.DEAD_LETTER));
     assertThat(steps(FailurePolicy.then(Action.PAUSE_KEY)).nextStep(PERMANENT, 1, 0, 0))
@@ -64,7 +64,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void delaysDoubleUpToTheLongestAndAreSpreadByChance() {
+  void backoffDoublesUpToTheMaximumWithJitter() {
     RetryInPlace inPlace = new RetryInPlace().withTries(1_000).withDelays(100, 1_500);
     RetryPlanner steps = steps(policy(inPlace.withBudget(0, 1_000)));
     assertThat(steps.nextStep(RETRYABLE, 4, 0, 0)).isEqualTo(millis(800));
@@ -80,7 +80,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void withoutBudgetARecordGoesToTheRetryTopicAtOnceOrIsSlowWhereThereIsNone() {
+  void exhaustedBudgetUsesARetryTopicOrTheMaximumBackoff() {
     RetryInPlace inPlace =
         new RetryInPlace().withTries(5).withDelays(100, 3_000).withBudget(0.5, 0);
     RetryPlanner steps = steps(policy(inPlace));
@@ -99,7 +99,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void theSteadyPartOfTheBudgetComesBackWithTime() {
+  void budgetRecoversOverTime() {
     RetryInPlace inPlace = new RetryInPlace().withTries(5).withBudget(0, 2);
     RetryPlanner steps = steps(policy(inPlace));
     for (int i = 0; i < 20; i++) {
@@ -112,7 +112,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void theKindIsTakenFromTheExceptionOrACauseOfIt() {
+  void classifiesByTheExceptionOrItsCause() {
     RetryPlanner steps = steps(new FailurePolicy());
     assertThat(steps.classify(new PermanentFailureException("x"))).isEqualTo(PERMANENT);
     assertThat(steps.classify(new RuntimeException(new RetryableFailureException("x"))))
@@ -122,7 +122,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void aClassifierThatThrowsKnowsNothing() {
+  void failingClassifierYieldsUnknown() {
     RetryPlanner steps =
         steps(
             new FailurePolicy()
@@ -138,7 +138,7 @@ class RetryPlannerTest {
   }
 
   @Test
-  void retryDelaysAreTheOnesOfThePolicy() {
+  void usesTheConfiguredRetryTopicDelays() {
     RetryPlanner steps = steps(FailurePolicy.then(Action.DROP).withRetryDelaysMillis(List.of(7L)));
     assertThat(steps.nextStep(RETRYABLE, 3, 0, 0)).isEqualTo(new ToRetryTopic(1, 7));
     assertThat(steps.nextStep(RETRYABLE, 3, 1, 0)).isEqualTo(new GiveUp(Action.DROP));

@@ -1,0 +1,6 @@
+/**
+ * The {@code millrace dlq} commands, which inspect, redrive and purge dead letters. Start with
+ * {@link DeadLetters}, which tracks the records that are still open. {@code Redrive} sends them
+ * back.
+ */
+package io.millrace.tools.dlq;
