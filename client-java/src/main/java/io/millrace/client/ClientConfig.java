@@ -1,226 +1,217 @@
 package io.millrace.client;
 
-import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ClientSettings;
+import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
+import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Properties;
 
 /**
- * Settings of a {@link MillraceClient}.
+ * Immutable settings of a {@link MillraceClient}.
  *
- * @param bootstrap "host:port" of some brokers; the others are learned from them
- * @param clientId shown by brokers in logs and errors
- * @param requestTimeoutMillis how long one request may take, and an admin call with its repetitions
- * @param connectTimeoutMillis how long a TCP connect and the greeting may take each
- * @param reconnectBackoffMillis wait after a failed connect; doubles up to
- *     reconnectBackoffMaxMillis, with 20 % jitter
- * @param metadataMaxAgeMillis topics and leaders are asked for again after this, with 20 % jitter;
- *     at once when a broker says that it no longer leads
- * @param unknownTopicMillis how long a topic that brokers do not know is asked for again before an
- *     operation on it fails: a broker may hear of a new topic a moment later than its creator
- * @param maxFrameBytes largest response taken
- * @param ioThreads event loop threads, 1 or 2
+ * <pre>{@code
+ * ClientConfig config =
+ *     ClientConfig.builder("broker-1:19801", "broker-2:19801")
+ *         .clientId("billing")
+ *         .errorListener(error -> health.markDown(error))
+ *         .build();
+ * }</pre>
  */
-public record ClientConfig(
-    List<String> bootstrap,
-    String clientId,
-    int requestTimeoutMillis,
-    int connectTimeoutMillis,
-    int reconnectBackoffMillis,
-    int reconnectBackoffMaxMillis,
-    int metadataMaxAgeMillis,
-    int unknownTopicMillis,
-    int maxFrameBytes,
-    int ioThreads) {
-
-  public static final String DEFAULT_CLIENT_ID = "millrace-java";
-  public static final int DEFAULT_REQUEST_TIMEOUT_MILLIS = 30_000;
-  public static final int DEFAULT_CONNECT_TIMEOUT_MILLIS = 5_000;
-  public static final int DEFAULT_RECONNECT_BACKOFF_MILLIS = 50;
-  public static final int DEFAULT_RECONNECT_BACKOFF_MAX_MILLIS = 1_000;
-  public static final int DEFAULT_METADATA_MAX_AGE_MILLIS = 60_000;
-  public static final int DEFAULT_UNKNOWN_TOPIC_MILLIS = 1_000;
-  public static final int DEFAULT_MAX_FRAME_BYTES = 128 << 20;
-  public static final int DEFAULT_IO_THREADS = 1;
+public final class ClientConfig {
 
   private static final int MIN_FRAME_BYTES = 64 << 10;
   private static final int MAX_FRAME_BYTES = 1 << 30;
 
-  public ClientConfig {
-    if (bootstrap == null || bootstrap.isEmpty()) {
-      throw new InvalidArgumentException(
-          "the bootstrap list is empty; give at least one broker as host:port");
+  private final ClientSettings settings;
+
+  private ClientConfig(ClientSettings settings) {
+    this.settings = settings;
+  }
+
+  /** Returns the default settings for the given {@code host:port} addresses. */
+  public static ClientConfig of(String... bootstrapServers) {
+    return builder(bootstrapServers).build();
+  }
+
+  /** Returns the default settings for the given {@code host:port} addresses. */
+  public static ClientConfig of(List<String> bootstrapServers) {
+    return builder(bootstrapServers).build();
+  }
+
+  /** Equivalent to {@code builder(properties).build()}. */
+  public static ClientConfig from(Properties properties) {
+    return builder(properties).build();
+  }
+
+  /** See {@link #builder(List)}. */
+  public static Builder builder(String... bootstrapServers) {
+    return builder(List.of(bootstrapServers));
+  }
+
+  /**
+   * Starts a configuration. One reachable broker is enough, since the client discovers the others.
+   *
+   * @param bootstrapServers {@code host:port} addresses, or comma-separated lists of them
+   */
+  public static Builder builder(List<String> bootstrapServers) {
+    return new Builder(Checks.notNull("bootstrapServers", bootstrapServers));
+  }
+
+  /**
+   * Starts a configuration from properties. {@code bootstrap.servers} is required. The {@link
+   * Builder} methods name the optional keys; other keys are ignored.
+   */
+  public static Builder builder(Properties properties) {
+    ConfigProperties values = new ConfigProperties(properties);
+    Builder builder = builder(values.required("bootstrap.servers"));
+    values
+        .string("client.id", builder::clientId)
+        .millis("request.timeout.ms", builder::requestTimeout)
+        .millis("socket.connection.setup.timeout.ms", builder::connectTimeout)
+        .millis("reconnect.backoff.ms", builder::reconnectBackoff)
+        .millis("reconnect.backoff.max.ms", builder::reconnectBackoffMax)
+        .millis("metadata.max.age.ms", builder::metadataMaxAge)
+        .millis("unknown.topic.timeout.ms", builder::unknownTopicTimeout)
+        .integer("max.frame.bytes", builder::maxFrameBytes);
+    return builder;
+  }
+
+  ClientSettings settings() {
+    return settings;
+  }
+
+  /** Builds a {@link ClientConfig}. Not thread-safe. */
+  public static final class Builder {
+    private final List<BrokerAddress> bootstrap;
+    private String clientId = "millrace-java";
+    private Duration requestTimeout = Duration.ofSeconds(30);
+    private Duration connectTimeout = Duration.ofSeconds(5);
+    private Duration reconnectBackoff = Duration.ofMillis(50);
+    private Duration reconnectBackoffMax = Duration.ofSeconds(1);
+    private Duration metadataMaxAge = Duration.ofMinutes(1);
+    private Duration unknownTopicTimeout = Duration.ofSeconds(1);
+    private int maxFrameBytes = 128 << 20;
+    private ErrorListener errorListener = error -> {};
+
+    private Builder(List<String> addresses) {
+      bootstrap =
+          addresses.stream()
+              .flatMap(list -> Arrays.stream(list.split(",")))
+              .map(BrokerAddress::parse)
+              .toList();
     }
-    bootstrap = List.copyOf(bootstrap);
-    bootstrap.forEach(BrokerAddress::parse);
-    if (clientId == null || clientId.isBlank()) {
-      throw new InvalidArgumentException("clientId is empty; give a name that you will recognise");
+
+    /**
+     * Sets the name that identifies this client in broker logs. Default: millrace-java. Property:
+     * {@code client.id}.
+     */
+    public Builder clientId(String clientId) {
+      this.clientId = clientId;
+      return this;
     }
-    Checks.atLeast("requestTimeoutMillis", requestTimeoutMillis, 1);
-    Checks.atLeast("connectTimeoutMillis", connectTimeoutMillis, 1);
-    Checks.atLeast("reconnectBackoffMillis", reconnectBackoffMillis, 1);
-    Checks.atLeast("reconnectBackoffMaxMillis", reconnectBackoffMaxMillis, reconnectBackoffMillis);
-    Checks.atLeast("metadataMaxAgeMillis", metadataMaxAgeMillis, 100);
-    Checks.atLeast("unknownTopicMillis", unknownTopicMillis, 0);
-    Checks.between("maxFrameBytes", maxFrameBytes, MIN_FRAME_BYTES, MAX_FRAME_BYTES);
-    Checks.between("ioThreads", ioThreads, 1, 2);
-  }
 
-  public ClientConfig(List<String> bootstrap) {
-    this(
-        bootstrap,
-        DEFAULT_CLIENT_ID,
-        DEFAULT_REQUEST_TIMEOUT_MILLIS,
-        DEFAULT_CONNECT_TIMEOUT_MILLIS,
-        DEFAULT_RECONNECT_BACKOFF_MILLIS,
-        DEFAULT_RECONNECT_BACKOFF_MAX_MILLIS,
-        DEFAULT_METADATA_MAX_AGE_MILLIS,
-        DEFAULT_UNKNOWN_TOPIC_MILLIS,
-        DEFAULT_MAX_FRAME_BYTES,
-        DEFAULT_IO_THREADS);
-  }
+    /**
+     * Sets the time limit of an admin operation or lookup, retries included. Default: 30 s.
+     * Property: {@code request.timeout.ms}.
+     */
+    public Builder requestTimeout(Duration requestTimeout) {
+      this.requestTimeout = requestTimeout;
+      return this;
+    }
 
-  public static ClientConfig of(String... bootstrap) {
-    return new ClientConfig(List.of(bootstrap));
-  }
+    /**
+     * Sets the time limit of the TCP connect, and again of the handshake. Default: 5 s. Property:
+     * {@code socket.connection.setup.timeout.ms}.
+     */
+    public Builder connectTimeout(Duration connectTimeout) {
+      this.connectTimeout = connectTimeout;
+      return this;
+    }
 
-  public ClientConfig withBootstrap(List<String> bootstrap) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Sets the delay after a failed connection. It doubles with each failure. Default: 50 ms.
+     * Property: {@code reconnect.backoff.ms}.
+     */
+    public Builder reconnectBackoff(Duration reconnectBackoff) {
+      this.reconnectBackoff = reconnectBackoff;
+      return this;
+    }
 
-  public ClientConfig withClientId(String clientId) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Sets the longest reconnect delay. Default: 1 s. Property: {@code reconnect.backoff.max.ms}.
+     */
+    public Builder reconnectBackoffMax(Duration reconnectBackoffMax) {
+      this.reconnectBackoffMax = reconnectBackoffMax;
+      return this;
+    }
 
-  public ClientConfig withRequestTimeoutMillis(int requestTimeoutMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Sets how often metadata is refreshed when no error forces a refresh. Default: 1 min.
+     * Property: {@code metadata.max.age.ms}.
+     */
+    public Builder metadataMaxAge(Duration metadataMaxAge) {
+      this.metadataMaxAge = metadataMaxAge;
+      return this;
+    }
 
-  public ClientConfig withConnectTimeoutMillis(int connectTimeoutMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Sets how long an operation waits for a missing topic. A broker may learn of a new topic
+     * slightly later than its creator. Default: 1 s. Property: {@code unknown.topic.timeout.ms}.
+     */
+    public Builder unknownTopicTimeout(Duration unknownTopicTimeout) {
+      this.unknownTopicTimeout = unknownTopicTimeout;
+      return this;
+    }
 
-  public ClientConfig withReconnectBackoffMillis(int reconnectBackoffMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Sets the size of the largest response accepted. Default: 128 MiB. Property: {@code
+     * max.frame.bytes}.
+     */
+    public Builder maxFrameBytes(int maxFrameBytes) {
+      this.maxFrameBytes = maxFrameBytes;
+      return this;
+    }
 
-  public ClientConfig withReconnectBackoffMaxMillis(int reconnectBackoffMaxMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /** Sets the listener for background errors. By default they are only logged. */
+    public Builder errorListener(ErrorListener errorListener) {
+      this.errorListener = errorListener;
+      return this;
+    }
 
-  public ClientConfig withMetadataMaxAgeMillis(int metadataMaxAgeMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
+    /**
+     * Validates the settings.
+     *
+     * @throws IllegalArgumentException if a setting is out of range
+     */
+    public ClientConfig build() {
+      if (bootstrap.isEmpty()) {
+        throw new IllegalArgumentException("no bootstrap servers; specify at least one host:port");
+      }
+      if (clientId == null || clientId.isBlank()) {
+        throw new IllegalArgumentException("clientId is empty");
+      }
+      Checks.between("maxFrameBytes", maxFrameBytes, MIN_FRAME_BYTES, MAX_FRAME_BYTES);
+      int backoff = millis("reconnectBackoff", reconnectBackoff, 1);
+      return new ClientConfig(
+          new ClientSettings(
+              bootstrap,
+              clientId,
+              millis("requestTimeout", requestTimeout, 1),
+              millis("connectTimeout", connectTimeout, 1),
+              new Backoff(backoff, millis("reconnectBackoffMax", reconnectBackoffMax, backoff)),
+              millis("metadataMaxAge", metadataMaxAge, 100),
+              millis("unknownTopicTimeout", unknownTopicTimeout, 0),
+              maxFrameBytes,
+              Checks.notNull("errorListener", errorListener)));
+    }
 
-  public ClientConfig withUnknownTopicMillis(int unknownTopicMillis) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
-
-  public ClientConfig withMaxFrameBytes(int maxFrameBytes) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
-  }
-
-  public ClientConfig withIoThreads(int ioThreads) {
-    return new ClientConfig(
-        bootstrap,
-        clientId,
-        requestTimeoutMillis,
-        connectTimeoutMillis,
-        reconnectBackoffMillis,
-        reconnectBackoffMaxMillis,
-        metadataMaxAgeMillis,
-        unknownTopicMillis,
-        maxFrameBytes,
-        ioThreads);
+    private static int millis(String name, Duration value, int min) {
+      return (int) Checks.millis(name, value, min, Integer.MAX_VALUE);
+    }
   }
 }

@@ -6,23 +6,23 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.admin.AdminImpl;
 import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.group.ConsumerImpl;
-import io.millrace.client.internal.metadata.ClusterView;
-import io.millrace.client.internal.metadata.MetadataCache;
-import io.millrace.client.internal.network.Connections;
 import io.millrace.client.internal.produce.ProducerImpl;
-import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
+import java.time.Duration;
+import java.util.Properties;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -46,11 +46,11 @@ import java.util.concurrent.atomic.AtomicInteger;
  */
 public final class MillraceClient implements AutoCloseable {
 
-  private static final long CALLBACKS_MILLIS = 10_000;
+  private static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofMinutes(2);
 
   private final ClientContext context;
   private final Admin admin;
-  private final Set<ProducerImpl> producers = ConcurrentHashMap.newKeySet();
+  private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
   private final Set<ReaderImpl> readers = ConcurrentHashMap.newKeySet();
   private final Set<ConsumerImpl> consumers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
@@ -58,29 +58,33 @@ public final class MillraceClient implements AutoCloseable {
   private final CountDownLatch closeDone = new CountDownLatch(1);
 
   private MillraceClient(ClientConfig config) {
-    this.context = newContext(config);
-    this.admin = new AdminImpl(context);
-  }
-
-  /** Threads start here; when one cannot, none is left behind. */
-  private static ClientContext newContext(ClientConfig config) {
-    CallbackExecutor callbacks = new CallbackExecutor(config.clientId());
-    Connections connections = null;
+    this.context = new ClientContext(config.settings(), () -> close(Duration.ZERO));
     try {
-      connections = new Connections(config);
-      MetadataCache metadata = new MetadataCache(config, connections);
-      return new ClientContext(config, connections, metadata, callbacks);
-    } catch (RuntimeException | Error e) {
-      if (connections != null) {
-        connections.close();
-      }
-      callbacks.close(0);
+      this.admin = new AdminImpl(context); // Loads the protobuf runtime.
+    } catch (LinkageError e) {
+      context.close();
       throw e;
     }
   }
 
+  /**
+   * Creates a client. Connections open in the background, so this succeeds while the brokers are
+   * down; see {@link #awaitConnected}.
+   *
+   * @throws IllegalStateException if a required library fails to load
+   */
   public static MillraceClient connect(ClientConfig config) {
-    return new MillraceClient(Checks.notNull("config", config));
+    try {
+      return new MillraceClient(Checks.notNull("config", config));
+    } catch (LinkageError e) {
+      throw new IllegalStateException(
+          "cannot start the client: " + FatalErrorHandler.describe(e), e);
+    }
+  }
+
+  /** Creates a client from properties; see {@link ClientConfig#builder(Properties)}. */
+  public static MillraceClient connect(Properties properties) {
+    return connect(ClientConfig.from(properties));
   }
 
   public static MillraceClient connect(String... bootstrap) {
@@ -92,7 +96,8 @@ public final class MillraceClient implements AutoCloseable {
    *
    * @throws UnreachableException with every address and why it failed
    */
-  public MillraceClient awaitConnected(long timeoutMillis) {
+  public MillraceClient awaitConnected(Duration timeout) {
+    long timeoutMillis = Checks.millis("timeout", timeout, 0);
     try {
       context.metadata().refresh().get(timeoutMillis, TimeUnit.MILLISECONDS);
       return this;
@@ -110,15 +115,36 @@ public final class MillraceClient implements AutoCloseable {
     }
   }
 
-  public Producer producer(ProducerConfig config) {
+  /** Creates a producer of byte arrays with default settings. */
+  public Producer<byte[], byte[]> producer() {
+    return producer(Serdes.bytes(), Serdes.bytes());
+  }
+
+  /** Creates a producer of byte arrays. */
+  public Producer<byte[], byte[]> producer(ProducerConfig config) {
+    return producer(config, Serdes.bytes(), Serdes.bytes());
+  }
+
+  /** Creates a producer with default settings. */
+  public <K, V> Producer<K, V> producer(Serde<K> keySerde, Serde<V> valueSerde) {
+    return producer(ProducerConfig.builder().build(), keySerde, valueSerde);
+  }
+
+  /**
+   * Creates a producer.
+   *
+   * @throws IllegalArgumentException if the library of the configured codec is not available
+   */
+  public <K, V> Producer<K, V> producer(
+      ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
     String name =
         "millrace-producer-" + context.config().clientId() + "-" + producerNumber.incrementAndGet();
-    ProducerImpl producer =
-        new ProducerImpl(context, Checks.notNull("config", config), name, producers::remove);
+    Producer<K, V> producer =
+        new ProducerImpl<>(context, config, keySerde, valueSerde, name, producers::remove);
     producers.add(producer);
     if (closeBegun.get()) {
-      producer.close(0);
+      producer.close(Duration.ZERO);
       checkOpen();
     }
     return producer;
@@ -151,7 +177,7 @@ public final class MillraceClient implements AutoCloseable {
         new ConsumerImpl(
             context,
             admin,
-            () -> producer(new ProducerConfig()),
+            this::producer,
             Checks.notNull("config", config),
             handlerOrNull,
             consumers::remove);
@@ -168,8 +194,8 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   private void checkOpen() {
-    if (closeBegun.get()) {
-      throw new ClientClosedException("the client is closed", Outcome.NOT_DONE);
+    if (closeBegun.get() || context.errors().hasFailed()) {
+      throw context.closedError("client");
     }
   }
 
@@ -179,31 +205,29 @@ public final class MillraceClient implements AutoCloseable {
    */
   @Override
   public void close() {
-    close(ProducerConfig.DEFAULT_DELIVERY_TIMEOUT_MILLIS);
+    close(DEFAULT_CLOSE_TIMEOUT);
   }
 
   /**
    * @param timeoutMillis for handlers and the producers' flush, all together
    */
-  public void close(long timeoutMillis) {
-    Checks.atLeast("timeoutMillis", timeoutMillis, 0);
+  public void close(Duration timeout) {
+    long timeoutMillis = Checks.millis("timeout", timeout, 0);
     if (!closeBegun.compareAndSet(false, true)) {
       awaitOtherClose(timeoutMillis);
       return;
     }
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+    Deadline deadline = Deadline.after(timeoutMillis);
     for (ConsumerImpl consumer : consumers) {
-      long left = TimeUnit.NANOSECONDS.toMillis(deadline - System.nanoTime());
-      consumer.close(Math.max(0, left));
+
+      consumer.close(deadline.remainingMillis());
     }
-    for (ProducerImpl producer : producers) {
-      long left = TimeUnit.NANOSECONDS.toMillis(deadline - System.nanoTime());
-      producer.close(Math.max(0, left));
+    for (Producer<?, ?> producer : producers) {
+
+      producer.close(Duration.ofMillis(deadline.remainingMillis()));
     }
     readers.forEach(ReaderImpl::close);
-    context.metadata().close();
-    context.connections().close();
-    context.callbacks().close(CALLBACKS_MILLIS);
+    context.close();
     closeDone.countDown();
   }
 
@@ -223,13 +247,8 @@ public final class MillraceClient implements AutoCloseable {
     context.connections().close();
   }
 
-  /** Asks a broker now; for tests and diagnosis. */
-  void refreshMetadata() {
-    context.metadata().refreshSoon();
-  }
-
-  /** What is known of brokers and topics now; for tests and diagnosis. */
-  ClusterView view() {
-    return context.metadata().view();
+  /** Visible for tests. */
+  ClientContext context() {
+    return context;
   }
 }

@@ -18,17 +18,18 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
@@ -68,18 +69,18 @@ class ClientTest {
   }
 
   private MillraceClient connect() {
-    return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   private ClientConfig quick() {
-    return new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(500);
+    return ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofMillis(500)).build();
   }
 
   @Test
   void producesAndReadsBack() {
     try (MillraceClient client = connect()) {
       List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
-      try (Producer producer = client.producer(new ProducerConfig())) {
+      try (Producer<byte[], byte[]> producer = client.producer()) {
         for (int i = 0; i < 10_000; i++) {
           receipts.add(producer.send(keyed("t", "k" + i % 100, "v" + i)));
         }
@@ -102,7 +103,8 @@ class ClientTest {
     }
     List<String> addresses = List.of("127.0.0.1:" + port, "no-such-host.invalid:19801");
     try (MillraceClient client =
-        MillraceClient.connect(new ClientConfig(addresses).withRequestTimeoutMillis(2_000))) {
+        MillraceClient.connect(
+            ClientConfig.builder(addresses).requestTimeout(Duration.ofSeconds(2)).build())) {
       MillraceException failure = failure(client.admin().listTopics());
       assertThat(failure).isInstanceOf(UnreachableException.class);
       assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
@@ -110,7 +112,8 @@ class ClientTest {
           .contains("127.0.0.1:" + port + " (connection refused)")
           .contains("no-such-host.invalid:19801 (unknown host)");
       UnreachableException again =
-          catchThrowableOfType(UnreachableException.class, () -> client.awaitConnected(500));
+          catchThrowableOfType(
+              UnreachableException.class, () -> client.awaitConnected(Duration.ofMillis(500)));
       assertThat(again.reasons().keySet()).containsExactlyInAnyOrderElementsOf(addresses);
     }
   }
@@ -119,7 +122,7 @@ class ClientTest {
   void oneLivingBootstrapAddressIsEnough() {
     cluster.broker(1).stop();
     cluster.broker(2).stop();
-    try (MillraceClient client = connect().awaitConnected(5_000)) {
+    try (MillraceClient client = connect().awaitConnected(Duration.ofSeconds(5))) {
       assertThat(get(client.admin().describeCluster()).brokers()).hasSize(3);
     }
   }
@@ -141,7 +144,9 @@ class ClientTest {
       thread.setDaemon(true);
       thread.start();
       ClientConfig config =
-          ClientConfig.of("127.0.0.1:" + server.getLocalPort()).withRequestTimeoutMillis(500);
+          ClientConfig.builder("127.0.0.1:" + server.getLocalPort())
+              .requestTimeout(Duration.ofMillis(500))
+              .build();
       try (MillraceClient client = MillraceClient.connect(config)) {
         MillraceException failure = failure(client.admin().listTopics());
         assertThat(failure).isInstanceOf(UnreachableException.class);
@@ -155,11 +160,12 @@ class ClientTest {
     try (FakeCluster other = new FakeCluster(1)) {
       other.clusterId("another");
       ClientConfig config =
-          ClientConfig.of(cluster.broker(1).address(), other.broker(1).address())
-              .withRequestTimeoutMillis(2_500);
+          ClientConfig.builder(cluster.broker(1).address(), other.broker(1).address())
+              .requestTimeout(Duration.ofMillis(2_500))
+              .build();
       other.brokersDown();
       try (MillraceClient client = MillraceClient.connect(config)) {
-        client.awaitConnected(5_000);
+        client.awaitConnected(Duration.ofSeconds(5));
         cluster.brokersDown();
         other.brokersUp();
         MillraceException failure = failure(client.admin().listTopics());
@@ -171,8 +177,8 @@ class ClientTest {
   @Test
   void connectionsAreSharedAndOpenedOnDemand() {
     try (MillraceClient client = connect()) {
-      Producer one = client.producer(new ProducerConfig());
-      Producer two = client.producer(new ProducerConfig());
+      Producer<byte[], byte[]> one = client.producer();
+      Producer<byte[], byte[]> two = client.producer();
       for (int p = 0; p < 6; p++) {
         get(one.send(to("t", p, "a")));
         get(two.send(to("t", p, "b")));
@@ -186,7 +192,8 @@ class ClientTest {
   @Test
   void reconnectsWithBackOff() {
     try (MillraceClient client = connect()) {
-      Producer producer = client.producer(new ProducerConfig().withDeliveryTimeoutMillis(600));
+      Producer<byte[], byte[]> producer =
+          client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(600)).build());
       get(producer.send(to("t", 0, "a")));
       cluster.broker(1).stop();
       failure(producer.send(to("t", 0, "b")));
@@ -208,25 +215,27 @@ class ClientTest {
   @Test
   void neverGoesBackToOlderMetadata() {
     try (MillraceClient client = connect()) {
-      get(client.producer(new ProducerConfig()).send(to("t", 0, "a")));
-      long index = client.view().index();
+      get(client.producer().send(to("t", 0, "a")));
+      long index = client.context().metadata().view().index();
       assertThat(index).isPositive();
       cluster.metadataIndex(index - 1);
       cluster.deleteTopicQuietly("t");
       get(client.admin().describeCluster());
-      client.refreshMetadata();
-      await().during(200, TimeUnit.MILLISECONDS).until(() -> client.view().topic("t") != null);
-      assertThat(client.view().index()).isEqualTo(index);
+      client.context().metadata().refreshSoon();
+      await()
+          .during(200, TimeUnit.MILLISECONDS)
+          .until(() -> client.context().metadata().view().topic("t") != null);
+      assertThat(client.context().metadata().view().index()).isEqualTo(index);
       cluster.metadataIndex(index + 1);
-      await().until(() -> client.view().topic("t") == null);
+      await().until(() -> client.context().metadata().view().topic("t") == null);
     }
   }
 
   @Test
   void requestsSayWhatWasSeen() {
     try (MillraceClient client = connect()) {
-      get(client.producer(new ProducerConfig()).send(to("t", 0, "a")));
-      client.refreshMetadata();
+      get(client.producer().send(to("t", 0, "a")));
+      client.context().metadata().refreshSoon();
       await()
           .until(
               () ->
@@ -243,13 +252,13 @@ class ClientTest {
   @Test
   void aTopicThatOneCallHasGivenUpIsStillFoundByThoseThatWait() {
     ClientConfig config =
-        new ClientConfig(cluster.bootstrap())
-            .withUnknownTopicMillis(60_000)
-            .withMetadataMaxAgeMillis(100);
+        ClientConfig.builder(cluster.bootstrap())
+            .unknownTopicTimeout(Duration.ofSeconds(60))
+            .metadataMaxAge(Duration.ofMillis(100))
+            .build();
     try (MillraceClient client = MillraceClient.connect(config)) {
       TopicPartition late = new TopicPartition("late", 0);
-      CompletableFuture<RecordMetadata> sent =
-          client.producer(new ProducerConfig()).send(to("late", 0, "a"));
+      CompletableFuture<RecordMetadata> sent = client.producer().send(to("late", 0, "a"));
       Reader reader = client.reader(new ReaderConfig());
       reader.assign(List.of(late));
       reader.seek(late, 0);
@@ -269,7 +278,7 @@ class ClientTest {
     cluster.isolate(1);
     try (MillraceClient client =
         MillraceClient.connect(ClientConfig.of(cluster.broker(1).address()))) {
-      client.awaitConnected(5_000);
+      client.awaitConnected(Duration.ofSeconds(5));
       assertThat(failure(client.admin().describeTopic("nosuch")))
           .isInstanceOf(UnknownTopicException.class);
     }
@@ -284,11 +293,12 @@ class ClientTest {
   @Test
   void aTopicThatDoesNotExistIsNotAskedForForEver() {
     ClientConfig config =
-        new ClientConfig(cluster.bootstrap())
-            .withUnknownTopicMillis(0)
-            .withMetadataMaxAgeMillis(100);
+        ClientConfig.builder(cluster.bootstrap())
+            .unknownTopicTimeout(Duration.ZERO)
+            .metadataMaxAge(Duration.ofMillis(100))
+            .build();
     try (MillraceClient client = MillraceClient.connect(config)) {
-      failure(client.producer(new ProducerConfig()).send(to("nosuch", 0, "a")));
+      failure(client.producer().send(to("nosuch", 0, "a")));
       await()
           .until(
               () -> {
@@ -314,8 +324,8 @@ class ClientTest {
       assertThat(described.brokers())
           .extracting(ClusterDescription.Broker::id)
           .containsExactly(1, 2, 3);
-      assertThat(get(admin.brokerStatus(2)).getBrokerId()).isEqualTo(2);
-      get(client.producer(new ProducerConfig()).send(to("orders", 3, "x")));
+      assertThat(get(ClusterOperations.of(admin).brokerStatus(2)).getBrokerId()).isEqualTo(2);
+      get(client.producer().send(to("orders", 3, "x")));
       TopicPartition tp = new TopicPartition("orders", 3);
       assertThat(get(admin.listOffsets(List.of(tp), OffsetSpec.latest())).get(tp).offset())
           .isEqualTo(1);
@@ -329,17 +339,17 @@ class ClientTest {
   @Test
   void oneBrokersMetadataIsItsOwnAlsoWhenItIsBehind() {
     try (MillraceClient client = connect()) {
-      get(client.producer(new ProducerConfig()).send(to("t", 0, "a")));
-      long index = client.view().index();
+      get(client.producer().send(to("t", 0, "a")));
+      long index = client.context().metadata().view().index();
       assertThat(index).isPositive();
       cluster.metadataIndex(index - 1);
 
-      MetadataResponse answer = get(client.admin().brokerMetadata(2));
+      MetadataResponse answer = get(ClusterOperations.of(client.admin()).brokerMetadata(2));
 
       assertThat(answer.getAnsweringBroker()).isEqualTo(2);
       assertThat(answer.getContext().getMetadataIndex()).isEqualTo(index - 1);
       assertThat(answer.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
-      assertThat(client.view().index()).isEqualTo(index);
+      assertThat(client.context().metadata().view().index()).isEqualTo(index);
       // With what was seen in it, a broker that is behind would refuse the request.
       assertThat(cluster.seen(ApiKind.METADATA))
           .filteredOn(seen -> seen.broker() == 2)
@@ -357,10 +367,12 @@ class ClientTest {
       assertThat(failure(admin.createTopic(TopicSpec.of("t", 1, 1))).code())
           .isEqualTo(ErrorCode.TOPIC_EXISTS);
       assertThat(failure(admin.describeTopic("nosuch"))).isInstanceOf(UnknownTopicException.class);
-      assertThat(failure(admin.brokerStatus(9)).getMessage()).contains("9").contains("[1, 2, 3]");
+      assertThat(failure(ClusterOperations.of(admin).brokerStatus(9)).getMessage())
+          .contains("9")
+          .contains("[1, 2, 3]");
       assertThatThrownBy(() -> admin.describeTopic("bad name"))
-          .isInstanceOf(InvalidArgumentException.class);
-      assertThatThrownBy(() -> TopicSpec.of("", 1, 1)).isInstanceOf(InvalidArgumentException.class);
+          .isInstanceOf(IllegalArgumentException.class);
+      assertThatThrownBy(() -> TopicSpec.of("", 1, 1)).isInstanceOf(IllegalArgumentException.class);
       MillraceException offsets =
           failure(admin.listOffsets(List.of(new TopicPartition("t", 77)), OffsetSpec.latest()));
       assertThat(offsets.code()).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
@@ -436,15 +448,14 @@ class ClientTest {
   @Test
   void closedClientRefusesEverything() {
     MillraceClient client = connect();
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     Reader reader = client.reader(new ReaderConfig());
     get(producer.send(to("t", 0, "a")));
     client.close();
     client.close();
     assertThat(failure(producer.send(to("t", 0, "b")))).isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> reader.poll(10)).isInstanceOf(ClientClosedException.class);
-    assertThatThrownBy(() -> client.producer(new ProducerConfig()))
-        .isInstanceOf(ClientClosedException.class);
+    assertThatThrownBy(() -> client.producer()).isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> client.reader(new ReaderConfig()))
         .isInstanceOf(ClientClosedException.class);
     assertThat(failure(client.admin().listTopics()).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
@@ -455,9 +466,8 @@ class ClientTest {
     Set<Long> before = ourThreads().keySet();
     for (int i = 0; i < 3; i++) {
       MillraceClient client =
-          MillraceClient.connect(
-              ClientConfig.of("localhost:" + cluster.broker(1).port()).withIoThreads(2));
-      Producer producer = client.producer(new ProducerConfig());
+          MillraceClient.connect(ClientConfig.of("localhost:" + cluster.broker(1).port()));
+      Producer<byte[], byte[]> producer = client.producer();
       Reader reader = client.reader(new ReaderConfig());
       get(producer.send(to("t", 0, "a")));
       reader.assignAll("t");
@@ -481,16 +491,11 @@ class ClientTest {
   @Test
   void noThreadIsLeftWhenClosedInACallbackOrWithoutBrokers() {
     MillraceClient client = connect();
-    get(
-        client
-            .producer(new ProducerConfig())
-            .send(to("t", 0, "a"))
-            .whenComplete((r, e) -> client.close()));
+    get(client.producer().send(to("t", 0, "a")).whenComplete((r, e) -> client.close()));
     cluster.brokersDown();
     MillraceClient lonely = connect();
-    CompletableFuture<RecordMetadata> never =
-        lonely.producer(new ProducerConfig()).send(to("t", 0, "b"));
-    lonely.close(50);
+    CompletableFuture<RecordMetadata> never = lonely.producer().send(to("t", 0, "b"));
+    lonely.close(Duration.ofMillis(50));
     assertThat(failure(never)).isInstanceOf(ClientClosedException.class);
     await().untilAsserted(() -> assertThat(ourThreads()).isEmpty());
   }

@@ -6,9 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -22,8 +23,6 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Settings that cannot work are refused with the value and the limit. */
 class ConfigTest {
 
-  private static final ClientConfig CLIENT = ClientConfig.of("localhost:1");
-  private static final ProducerConfig PRODUCER = new ProducerConfig();
   private static final ReaderConfig READER = new ReaderConfig();
 
   private static String[] names(int count) {
@@ -36,21 +35,37 @@ class ConfigTest {
 
   static Stream<Arguments> badSettings() {
     return Stream.of(
-        refused(() -> new ClientConfig(List.of()), "bootstrap", "host:port"),
-        refused(() -> CLIENT.withClientId(" "), "clientId"),
-        refused(() -> CLIENT.withRequestTimeoutMillis(0), "requestTimeoutMillis is 0", "1 or more"),
-        refused(() -> CLIENT.withReconnectBackoffMaxMillis(10), "reconnectBackoffMaxMillis is 10"),
-        refused(() -> CLIENT.withIoThreads(3), "ioThreads is 3", "1 to 2"),
-        refused(() -> CLIENT.withMaxFrameBytes(5), "maxFrameBytes is 5"),
-        refused(() -> PRODUCER.withMaxInFlightPerPartition(6), "is 6", "1 to 5"),
-        refused(() -> PRODUCER.withBatchBytes(10), "batchBytes is 10", "256"),
-        refused(() -> PRODUCER.withBufferBytes(100), "bufferBytes is 100", "131072"),
-        refused(() -> PRODUCER.withLingerMillis(-1), "lingerMillis is -1"),
-        refused(() -> PRODUCER.withCompression(null), "compression is null"),
-        refused(() -> PRODUCER.withDeliveryTimeoutMillis(0), "deliveryTimeoutMillis is 0"),
+        refused(() -> ClientConfig.of(List.of()), "bootstrap", "host:port"),
+        refused(() -> ClientConfig.builder("localhost:1").clientId(" ").build(), "clientId"),
         refused(
-            () -> PRODUCER.withDeliveryTimeoutMillis(86_400_000),
-            "deliveryTimeoutMillis is 86400000",
+            () -> ClientConfig.builder("localhost:1").requestTimeout(Duration.ZERO).build(),
+            "requestTimeout is 0",
+            "1 to 2147483647 ms"),
+        refused(
+            () ->
+                ClientConfig.builder("localhost:1")
+                    .reconnectBackoffMax(Duration.ofMillis(10))
+                    .build(),
+            "reconnectBackoffMax is 10"),
+        refused(
+            () -> ClientConfig.builder("localhost:1").maxFrameBytes(5).build(),
+            "maxFrameBytes is 5"),
+        refused(
+            () -> ProducerConfig.builder().maxInFlightPerPartition(6).build(), "is 6", "1 to 5"),
+        refused(() -> ProducerConfig.builder().batchBytes(10).build(), "batchBytes is 10", "256"),
+        refused(
+            () -> ProducerConfig.builder().bufferBytes(100).build(),
+            "bufferBytes is 100",
+            "131072"),
+        refused(
+            () -> ProducerConfig.builder().linger(Duration.ofMillis(-1)).build(), "linger is -1"),
+        refused(() -> ProducerConfig.builder().compression(null).build(), "compression is null"),
+        refused(
+            () -> ProducerConfig.builder().deliveryTimeout(Duration.ZERO).build(),
+            "deliveryTimeout is 0"),
+        refused(
+            () -> ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(86400)).build(),
+            "deliveryTimeout is 86400000",
             "1 to 43200000"),
         refused(() -> READER.withPrefetchRecords(0), "prefetchRecords is 0"),
         refused(() -> READER.withMaxPollRecords(2_000), "maxPollRecords is 2000", "1 to 1000"),
@@ -59,7 +74,7 @@ class ConfigTest {
         refused(() -> ConsumerConfig.of("g"), "subscribes to nothing"),
         refused(() -> ConsumerConfig.of("g", names(500)), "500", "499", "pattern"),
         refused(() -> ConsumerConfig.of("g", "x".repeat(240)), "too long together", "239"),
-        refused(() -> new TopicPartition("a/b", 0), "a/b", "'/'"),
+        refused(() -> TopicSpec.of("a/b", 1, 1), "a/b", "'/'"),
         refused(() -> new TopicPartition("a", -1), "partition is -1"),
         refused(() -> TopicSpec.of("x".repeat(250), 1, 1), "250", "249"),
         refused(() -> TopicSpec.of("..", 1, 1), "reserved"));
@@ -69,7 +84,7 @@ class ConfigTest {
   @MethodSource("badSettings")
   void namesValueAndLimit(ThrowingCallable call, List<String> texts) {
     assertThatThrownBy(call)
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .satisfies(e -> texts.forEach(text -> assertThat(e.getMessage()).contains(text)));
   }
 
@@ -102,14 +117,13 @@ class ConfigTest {
   })
   void badAddressesAreRefusedByName(String text) {
     assertThatThrownBy(() -> ClientConfig.of(text))
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining(text);
   }
 
   @ParameterizedTest
   @CsvSource({"localhost", ":19801"})
   void theAdviceNamesThePortOfALocalCluster(String text) {
-    assertThatThrownBy(() -> ClientConfig.of(text))
-        .hasMessageEndingWith("write for example localhost:19801");
+    assertThatThrownBy(() -> ClientConfig.of(text)).hasMessageEndingWith("such as localhost:19801");
   }
 }

@@ -10,6 +10,7 @@ import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.frame.ApiKind;
+import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.Semaphore;
@@ -20,8 +21,9 @@ import org.junit.jupiter.api.Test;
 class ConsumerCreditTest extends ConsumerFixture {
 
   private void produceBatches(String topic, int partition, int from, int count, int perBatch) {
-    try (Producer producer =
-        client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder().linger(Duration.ofSeconds(60)).batchBytes(1 << 20).build())) {
       for (int i = from; i < from + count; i++) {
         producer.send(to(topic, partition, "v" + i));
         if ((i - from + 1) % perBatch == 0) {

@@ -7,7 +7,6 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -49,7 +48,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
     cluster.deleteTopic("one");
     cluster.createTopic("one", 1);
     // Use a client that has no metadata for the deleted topic.
-    try (Producer producer = other().producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = other().producer()) {
       producer.send(Records.to("one", 0, "v3"));
       producer.send(Records.to("one", 0, "v4"));
     }

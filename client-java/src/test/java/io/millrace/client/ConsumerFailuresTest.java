@@ -20,11 +20,11 @@ import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.consumer.TypedHandler;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.JsonSerde;
-import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import java.lang.ref.WeakReference;
@@ -241,18 +241,20 @@ class ConsumerFailuresTest extends ConsumerFixture {
   void undeserializableRecordIsDeadLetteredUnchanged() {
     record Order(String goods, int count) {}
     byte[] garbage = {1, 2, (byte) 0xff};
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(ProducerRecord.of("one", bytes("a"), garbage));
       producer.send(
           ProducerRecord.of(
-              "one", Serde.string(), "b", JsonSerde.of(Order.class), new Order("bread", 3)));
+              "one",
+              Serdes.string().serialize("b"),
+              JsonSerde.of(Order.class).serialize(new Order("bread", 3))));
     }
     List<Order> orders = Collections.synchronizedList(new ArrayList<>());
     Consumer consumer =
         client.consumer(
             config("one"),
             TypedHandler.of(
-                Serde.string(), JsonSerde.of(Order.class), (key, order, r) -> orders.add(order)));
+                Serdes.string(), JsonSerde.of(Order.class), (key, order, r) -> orders.add(order)));
     await().until(() -> consumer.stats().deadLetters() == 1 && orders.size() == 1);
     assertThat(orders).containsExactly(new Order("bread", 3));
     assertThat(cluster.records("one.g.dlq", 0).get(0).value()).isEqualTo(garbage);

@@ -11,7 +11,8 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -41,13 +42,13 @@ public abstract class ConsumerFixture {
 
   @AfterEach
   void stop() {
-    others.forEach(c -> c.close(0));
-    client.close(0);
+    others.forEach(c -> c.close(Duration.ZERO));
+    client.close(Duration.ZERO);
     cluster.close();
   }
 
   MillraceClient newClient() {
-    return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   public MillraceClient other() {
@@ -57,7 +58,7 @@ public abstract class ConsumerFixture {
   }
 
   public void produce(String topic, int partition, int from, int count) {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = from; i < from + count; i++) {
         producer.send(to(topic, partition, "v" + i));
       }
@@ -65,7 +66,7 @@ public abstract class ConsumerFixture {
   }
 
   public void produceKeyed(String topic, String... keysAndValues) {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (String each : keysAndValues) {
         producer.send(keyed(topic, each.substring(0, 1), each));
       }

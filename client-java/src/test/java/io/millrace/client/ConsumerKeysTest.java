@@ -11,7 +11,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -61,7 +60,7 @@ class ConsumerKeysTest extends ConsumerFixture {
 
   @Test
   void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(keyed("one", "bad", "bad-0"));
       for (int i = 0; i < 2_000; i++) {
         producer.send(keyed("one", "k" + i % 50, "k" + i));
@@ -136,7 +135,7 @@ class ConsumerKeysTest extends ConsumerFixture {
 
   @Test
   void gapLimitStopsThePartitionUntilTheKeyResumes() {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 1_200; i++) {
         producer.send(keyed("one", "bad", "bad-" + i));
         producer.send(keyed("one", "k", "k-" + i));

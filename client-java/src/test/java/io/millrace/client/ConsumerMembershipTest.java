@@ -9,6 +9,7 @@ import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.fake.Fault;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HeartbeatKind;

@@ -9,7 +9,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.PostponedException;
 import java.util.List;
@@ -159,7 +158,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
         .untilAsserted(
             () ->
                 assertThatThrownBy(() -> consumer.poll(0))
-                    .isInstanceOf(InvalidArgumentException.class)
+                    .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("another thread"));
     consumer.wakeup();
     first.join();

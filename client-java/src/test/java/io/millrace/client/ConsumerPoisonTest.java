@@ -14,7 +14,6 @@ import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
@@ -75,12 +74,12 @@ class ConsumerPoisonTest extends ConsumerFixture {
   @ParameterizedTest
   @EnumSource(Policy.class)
   void otherKeysKeepTheirRate(Policy policy) throws InterruptedException {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < OTHERS; i++) {
         if (i % OTHERS_PER_POISON == 0) {
           producer.send(keyed("one", "bad", "bad" + i));
         }
-        producer.sendBlocking(keyed("one", "k" + i % 40, "v" + i), 10_000);
+        producer.sendBlocking(keyed("one", "k" + i % 40, "v" + i), Duration.ofSeconds(10));
       }
     }
     int poison = (OTHERS + OTHERS_PER_POISON - 1) / OTHERS_PER_POISON;

@@ -17,12 +17,11 @@ import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -455,10 +454,10 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
   @Test
   void failureDuringReleaseLeavesTheKeyToTheNextOwner() {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 12; i++) {
         String key = String.valueOf(i / 2);
-        producer.send(ProducerRecord.of("t", bytes(key), bytes("v" + i)).withPartition(i / 2));
+        producer.send(ProducerRecord.of("t", i / 2, bytes(key), bytes("v" + i)));
       }
     }
     Consumer consumer =
@@ -510,14 +509,14 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     ConsumerRecord<byte[], byte[]> record = poll(atMostOnce).get(0);
     assertThat(atMostOnce.isCurrent(record)).isTrue();
     assertThatThrownBy(() -> atMostOnce.fail(record, DOWN))
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("AT_MOST_ONCE");
     atMostOnce.poll(0);
     assertThat(atMostOnce.isCurrent(record)).isFalse();
     atMostOnce.close();
     Consumer handler = client.consumer(config("one"), this::see);
     assertThatThrownBy(() -> handler.fail(record, DOWN))
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("handler");
   }
 }

@@ -12,12 +12,12 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.time.Instant;
@@ -43,7 +43,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     consumer.seek(tp, 6);
     await().until(() -> seen.size() >= 14 && committed("one", 0) == 10);
     assertThat(seen.subList(seen.size() - 4, seen.size())).isEqualTo(numbers(6, 4));
-    assertThatThrownBy(() -> consumer.seek(T0, 1)).isInstanceOf(InvalidArgumentException.class);
+    assertThatThrownBy(() -> consumer.seek(T0, 1)).isInstanceOf(IllegalArgumentException.class);
   }
 
   @Test
@@ -69,7 +69,8 @@ class ConsumerPositionsTest extends ConsumerFixture {
   /** Its buffered data is evicted and fetched again later. */
   @Test
   void pausedPartitionLeavesBufferSpaceForOthers() {
-    try (Producer producer = client.producer(new ProducerConfig().withLingerMillis(60_000))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofSeconds(60)).build())) {
       for (int i = 0; i < 5; i++) {
         producer.send(to("t", 0, "v" + i));
       }
@@ -175,7 +176,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void leaderChangesCauseNoLossOrDuplicates() {
     AtomicInteger sent = new AtomicInteger();
     Consumer consumer = client.consumer(config("t").withWorkers(4), this::see);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int round = 0; round < 20; round++) {
         for (int p = 0; p < 6; p++) {
           producer.send(to("t", p, "v" + sent.getAndIncrement()));
@@ -216,7 +217,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   /** One record a minute, the last one a minute ago. */
   private Instant produceMinutes(int count) {
     Instant first = Instant.now().truncatedTo(ChronoUnit.MILLIS).minus(count, ChronoUnit.MINUTES);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         long at = first.plus(i, ChronoUnit.MINUTES).toEpochMilli();
         producer.send(to("one", 0, "v" + i).withTimestamp(at));
@@ -272,7 +273,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     Consumer consumer = client.consumer(config("one"), this::see);
     await().until(() -> committed("one", 0) == 10);
     assertThatThrownBy(() -> consumer.seek(List.of(one, T0), OffsetSpec.earliest()))
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("t-0 is not assigned");
     assertThat(consumer.seek(List.of(), OffsetSpec.earliest())).isEmpty();
     produce("one", 0, 10, 1);
@@ -330,7 +331,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
       cluster.addPartitions("t", 2);
       // Before the group has seen them.
       try (MillraceClient sender = newClient();
-          Producer producer = sender.producer(new ProducerConfig())) {
+          Producer<byte[], byte[]> producer = sender.producer()) {
         for (int p = 0; p < partitions + 2; p++) {
           String value = "w" + round + "-" + p;
           sent.add(value);
@@ -355,7 +356,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
                 : Fault.NONE);
     cluster.addPartitions("one", 1);
     try (MillraceClient sender = newClient();
-        Producer producer = sender.producer(new ProducerConfig())) {
+        Producer<byte[], byte[]> producer = sender.producer()) {
       for (int i = 0; i < 3; i++) {
         producer.send(to("one", 1, "v" + i));
       }

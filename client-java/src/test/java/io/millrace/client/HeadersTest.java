@@ -57,7 +57,7 @@ class HeadersTest {
   void aMessageThatFollowsFromAnotherCarriesItsIds() {
     StandardHeaders first = StandardHeaders.first("OrderPlaced").withOrigin("shop");
     StandardHeaders next =
-        StandardHeaders.causedBy(record(first.toHeaders()), "OrderPaid").withEntityVersion(4);
+        StandardHeaders.causedBy(first.toHeaders(), "OrderPaid").withEntityVersion(4);
 
     StandardHeaders read = StandardHeaders.of(next.toHeaders());
     assertThat(read).isEqualTo(next);

@@ -20,6 +20,7 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -44,12 +45,12 @@ class ProducerFaultTest {
   void start() {
     cluster = new FakeCluster(3);
     cluster.createTopic("t", 1);
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   @AfterEach
   void stop() {
-    client.close(0);
+    client.close(Duration.ZERO);
     cluster.close();
   }
 
@@ -62,11 +63,12 @@ class ProducerFaultTest {
   }
 
   /** One batch per record. */
-  private Producer singleBatches() {
-    return client.producer(new ProducerConfig().withLingerMillis(0).withBatchBytes(256));
+  private Producer<byte[], byte[]> singleBatches() {
+    return client.producer(ProducerConfig.builder().linger(Duration.ZERO).batchBytes(256).build());
   }
 
-  private List<CompletableFuture<RecordMetadata>> send(Producer producer, int from, int count) {
+  private List<CompletableFuture<RecordMetadata>> send(
+      Producer<byte[], byte[]> producer, int from, int count) {
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = from; i < from + count; i++) {
       sent.add(producer.send(to("t", 0, String.format("%03d", i) + "x".repeat(150))));
@@ -111,14 +113,14 @@ class ProducerFaultTest {
         "UNKNOWN_PARTITION"
       })
   void repeatableRefusalsKeepOrderAndSequence(ErrorCode code) {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n % 3 == 0 ? Fault.rejectEach(code) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 20), 20);
   }
 
   @Test
   void lostAnswersAreFoundAsDuplicates() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n % 4 == 1 ? new Fault.Drop(true) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 20);
     assertStoredInOrder(sent, 20);
@@ -127,7 +129,7 @@ class ProducerFaultTest {
 
   @Test
   void lostRequestsAreSentAgain() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n % 4 == 1 ? new Fault.Drop(false) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 20), 20);
   }
@@ -135,14 +137,14 @@ class ProducerFaultTest {
   /** The first batch of an unknown producer is throttled while four others are in flight. */
   @Test
   void throttledFirstBatchStaysFirst() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n == 0 ? Fault.rejectEach(ErrorCode.THROTTLED) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 10), 10);
   }
 
   @Test
   void atMostFiveBatchesOfAPartitionAreInFlight() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> new Fault.Silence(false));
     send(producer, 0, 20);
     await().until(() -> cluster.seen(ApiKind.PRODUCE).size() == 5);
@@ -153,7 +155,7 @@ class ProducerFaultTest {
 
   @Test
   void throttleTimeIsKept() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(
         n ->
@@ -171,12 +173,13 @@ class ProducerFaultTest {
    */
   @Test
   void answersThatOvertakeDoNotPushABatchOutOfTheWindow() {
-    Producer producer =
+    Producer<byte[], byte[]> producer =
         client.producer(
-            new ProducerConfig()
-                .withLingerMillis(0)
-                .withBatchBytes(256)
-                .withRequestTimeoutMillis(150));
+            ProducerConfig.builder()
+                .linger(Duration.ZERO)
+                .batchBytes(256)
+                .requestTimeout(Duration.ofMillis(150))
+                .build());
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? new Fault.Delay(400, false) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 1, 20);
@@ -189,7 +192,7 @@ class ProducerFaultTest {
 
   @Test
   void followsLeaderHints() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     int asked = cluster.seen(ApiKind.METADATA).size();
     cluster.moveLeader("t", 0, 3);
@@ -203,7 +206,7 @@ class ProducerFaultTest {
   @Test
   void findsLeadersWithoutHints() {
     cluster.hints(false);
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.moveLeader("t", 0, 2);
     assertThat(get(send(producer, 1, 1).get(0)).term()).isEqualTo(2);
@@ -211,7 +214,7 @@ class ProducerFaultTest {
 
   @Test
   void waitsForAnElectionWithoutLosingOrder() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>(send(producer, 0, 5));
     cluster.moveLeader("t", 0, 0);
     sent.addAll(send(producer, 5, 10));
@@ -222,7 +225,7 @@ class ProducerFaultTest {
 
   @Test
   void deadLeaderIsReplacedByTheNext() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>(send(producer, 0, 5));
     sent.forEach(Records::get);
     cluster.broker(1).stop();
@@ -236,8 +239,8 @@ class ProducerFaultTest {
   void silentLeaderIsGivenUpWhenAnotherLeads() {
     client.close();
     // So that the only connection of the client is the one to the leader.
-    client = MillraceClient.connect(new ClientConfig(List.of(cluster.broker(1).address())));
-    Producer producer = singleBatches();
+    client = MillraceClient.connect(ClientConfig.of(List.of(cluster.broker(1).address())));
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     long askedBefore = metadataAskedOfBroker1();
     cluster.script(
@@ -258,8 +261,8 @@ class ProducerFaultTest {
   @Test
   void aBrokerThatIsCutOffIsNotTheOnlyOneAsked() {
     client.close();
-    client = MillraceClient.connect(new ClientConfig(List.of(cluster.broker(1).address())));
-    Producer producer = singleBatches();
+    client = MillraceClient.connect(ClientConfig.of(List.of(cluster.broker(1).address())));
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.hints(false);
     cluster.isolate(1);
@@ -278,8 +281,12 @@ class ProducerFaultTest {
 
   @Test
   void certainlyNotStoredIsSaidWhenEveryAttemptWasRefused() {
-    Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(300))
+                .linger(Duration.ZERO)
+                .build());
     onProduce(n -> Fault.rejectEach(ErrorCode.NOT_READY));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure).isInstanceOf(DeliveryTimeoutException.class);
@@ -293,8 +300,12 @@ class ProducerFaultTest {
   @Test
   void withoutALeaderThatIsSaidFirst() {
     cluster.moveLeader("t", 0, 0);
-    Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(300))
+                .linger(Duration.ZERO)
+                .build());
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
     assertThat(failure.getMessage())
@@ -308,8 +319,12 @@ class ProducerFaultTest {
       value = ErrorCode.class,
       names = {"REQUEST_TIMEOUT", "OUTCOME_UNKNOWN"})
   void unknownIsSaidWhenAnAttemptMayHaveBeenProposed(ErrorCode code) {
-    Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(300))
+                .linger(Duration.ZERO)
+                .build());
     onProduce(n -> Fault.rejectEach(n == 0 ? code : ErrorCode.NOT_READY));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
@@ -318,8 +333,12 @@ class ProducerFaultTest {
 
   @Test
   void silentBrokerEndsAsUnknownAtTheDeliveryTimeout() {
-    Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300).withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(300))
+                .linger(Duration.ZERO)
+                .build());
     onProduce(n -> new Fault.Silence(false));
     long start = System.nanoTime();
     MillraceException failure = failure(send(producer, 0, 1).get(0));
@@ -330,7 +349,7 @@ class ProducerFaultTest {
   /** A refusal for good leaves a gap, which the next batch declares with resume. */
   @Test
   void batchesAfterARefusedOneGoOnWithResume() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n == 2 ? Fault.rejectEach(ErrorCode.INVALID_BATCH) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 10);
     for (int i = 0; i < 10; i++) {
@@ -367,12 +386,13 @@ class ProducerFaultTest {
    */
   @Test
   void lateCopyOfAnUnknownBatchIsNotStoredBehindLaterOnes() {
-    Producer producer =
+    Producer<byte[], byte[]> producer =
         client.producer(
-            new ProducerConfig()
-                .withDeliveryTimeoutMillis(500)
-                .withLingerMillis(0)
-                .withBatchBytes(256));
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(500))
+                .linger(Duration.ZERO)
+                .batchBytes(256)
+                .build());
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? new Fault.Delay(1_500, true) : Fault.NONE);
     MillraceException unknown = failure(send(producer, 1, 1).get(0));
@@ -389,12 +409,13 @@ class ProducerFaultTest {
   /** The unknown batch was stored: later ones follow it. */
   @Test
   void unknownBatchThatWasStoredIsFollowedByTheNext() {
-    Producer producer =
+    Producer<byte[], byte[]> producer =
         client.producer(
-            new ProducerConfig()
-                .withDeliveryTimeoutMillis(300)
-                .withLingerMillis(0)
-                .withBatchBytes(256));
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(300))
+                .linger(Duration.ZERO)
+                .batchBytes(256)
+                .build());
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? new Fault.Silence(true) : Fault.NONE);
     assertThat(failure(send(producer, 1, 1).get(0)).outcome()).isEqualTo(Outcome.UNKNOWN);
@@ -405,12 +426,13 @@ class ProducerFaultTest {
   /** Five in flight are all lost from sight; those behind must come once, in order. */
   @Test
   void severalUnknownBatchesDoNotDisturbLaterOnes() {
-    Producer producer =
+    Producer<byte[], byte[]> producer =
         client.producer(
-            new ProducerConfig()
-                .withDeliveryTimeoutMillis(600)
-                .withLingerMillis(0)
-                .withBatchBytes(256));
+            ProducerConfig.builder()
+                .deliveryTimeout(Duration.ofMillis(600))
+                .linger(Duration.ZERO)
+                .batchBytes(256)
+                .build());
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n < 5 ? new Fault.Delay(1_400, true) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> unknown = send(producer, 1, 5);
@@ -428,7 +450,7 @@ class ProducerFaultTest {
 
   @Test
   void forgottenProducerResumes() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     send(producer, 0, 3).forEach(Records::get);
     cluster.forgetProducers("t", 0);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 3, 10);
@@ -443,7 +465,7 @@ class ProducerFaultTest {
    */
   @Test
   void forgottenProducerResumesAlsoWhenTheFirstAttemptWasLost() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     send(producer, 0, 3).forEach(Records::get);
     cluster.forgetProducers("t", 0);
     onProduce(n -> n == 0 ? new Fault.Drop(false) : Fault.NONE);
@@ -453,7 +475,7 @@ class ProducerFaultTest {
 
   @Test
   void fencedProducerTakesANewId() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? Fault.rejectEach(ErrorCode.PRODUCER_FENCED) : Fault.NONE);
     assertThat(failure(send(producer, 1, 1).get(0)).code()).isEqualTo(ErrorCode.PRODUCER_FENCED);
@@ -464,7 +486,7 @@ class ProducerFaultTest {
 
   @Test
   void terminalRefusalAfterALostAttemptIsUnknown() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(
         n ->
@@ -481,7 +503,7 @@ class ProducerFaultTest {
 
   @Test
   void wholeRequestRefusedForGoodFailsItsBatches() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n == 0 ? Fault.reject(ErrorCode.UNSUPPORTED_VERSION) : Fault.NONE);
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION);
@@ -490,7 +512,7 @@ class ProducerFaultTest {
 
   @Test
   void deletedTopicFailsWhatWasSentToIt() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.deleteTopic("t");
     MillraceException failure = failure(send(producer, 1, 1).get(0));
@@ -502,7 +524,7 @@ class ProducerFaultTest {
 
   @Test
   void topicMadeAgainIsAnotherOne() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.deleteTopic("t");
     cluster.createTopic("t", 1);
@@ -514,7 +536,8 @@ class ProducerFaultTest {
 
   @Test
   void closeFlushes() {
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(60_000));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofSeconds(60)).build());
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 10);
     producer.close();
     assertThat(sent).allMatch(CompletableFuture::isDone);
@@ -524,12 +547,12 @@ class ProducerFaultTest {
 
   @Test
   void closeWithTimeoutSaysWhatMayBeStored() {
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(n -> new Fault.Silence(true));
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 1, 8);
     await().until(() -> cluster.seen(ApiKind.PRODUCE).size() == 6);
-    producer.close(100);
+    producer.close(Duration.ofMillis(100));
     for (int i = 0; i < 8; i++) {
       MillraceException failure = failure(sent.get(i));
       assertThat(failure).isInstanceOf(ClientClosedException.class);
@@ -541,9 +564,9 @@ class ProducerFaultTest {
   @Test
   void closeWhileTheTopicIsUnknownFailsAsNotDone() {
     cluster.brokersDown();
-    Producer producer = singleBatches();
+    Producer<byte[], byte[]> producer = singleBatches();
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 3);
-    producer.close(50);
+    producer.close(Duration.ofMillis(50));
     sent.forEach(
         f -> {
           assertThat(failure(f)).isInstanceOf(ClientClosedException.class);
@@ -555,7 +578,8 @@ class ProducerFaultTest {
   void healthyPartitionsDoNotWaitForAStuckOne() {
     cluster.createTopic("two", 2);
     cluster.moveLeader("two", 1, 1);
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
     get(producer.send(to("two", 0, "a")));
     get(producer.send(to("two", 1, "a")));
     // Partition 1 is refused a few times, then stays without an answer.

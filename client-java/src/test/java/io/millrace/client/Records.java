@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.network.ClientSettings;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
@@ -20,15 +22,24 @@ public final class Records {
 
   private Records() {}
 
+  /** Gives tests of internal packages access to a client's internals. */
+  public static ClientContext context(MillraceClient client) {
+    return client.context();
+  }
+
+  public static ClientSettings settings(ClientConfig config) {
+    return config.settings();
+  }
+
   public static byte[] bytes(String text) {
     return text.getBytes(UTF_8);
   }
 
-  public static ProducerRecord to(String topic, int partition, String value) {
-    return ProducerRecord.of(topic, bytes(value)).withPartition(partition);
+  public static ProducerRecord<byte[], byte[]> to(String topic, int partition, String value) {
+    return ProducerRecord.of(topic, partition, null, bytes(value));
   }
 
-  public static ProducerRecord keyed(String topic, String key, String value) {
+  public static ProducerRecord<byte[], byte[]> keyed(String topic, String key, String value) {
     return ProducerRecord.of(topic, bytes(key), bytes(value));
   }
 

@@ -7,7 +7,6 @@ import static org.awaitility.Awaitility.await;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -17,8 +16,8 @@ import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
@@ -54,13 +53,13 @@ class DlqIT {
 
   @AfterAll
   static void down() {
-    client.close(0);
+    client.close(Duration.ZERO);
     cluster.close();
   }
 
   private static void send(String topic, int records, int keys) {
     cluster.succeed("topic", "create", topic, "--partitions", "3", "--replicas", "3");
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < records; i++) {
         producer.send(
             ProducerRecord.of(topic, ("k" + i % keys).getBytes(UTF_8), ("v" + i).getBytes(UTF_8)));
@@ -158,7 +157,7 @@ class DlqIT {
   @Test
   void whereReportsARecordForEveryGroup() throws Exception {
     cluster.succeed("topic", "create", "bills", "--partitions", "3", "--replicas", "3");
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 12; i++) {
         // Use one batch per record, because a member fetches whole batches.
         producer.send(ProducerRecord.of("bills", "k0".getBytes(UTF_8), new byte[10])).join();
@@ -249,7 +248,7 @@ class DlqIT {
   void redriveStopsAtTheRangeLimit() {
     cluster.succeed("topic", "create", "many", "--partitions", "1");
     cluster.succeed("topic", "create", "many.g.dlq", "--partitions", "1");
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 2_004; i++) {
         producer.send(
             ProducerRecord.of("many.g.dlq", new byte[] {(byte) ("ab".charAt(i % 2))}, null));

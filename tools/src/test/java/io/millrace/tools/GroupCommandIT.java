@@ -55,7 +55,7 @@ class GroupCommandIT {
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "orders", "--partition", "1");
     AtomicInteger handled = new AtomicInteger();
     String bootstrap = "127.0.0.1:" + cluster.basePort();
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(List.of(bootstrap)))) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)))) {
       Consumer consumer =
           client.consumer(
               ConsumerConfig.of("billing", "orders").withStart(OffsetSpec.earliest()),
@@ -140,7 +140,7 @@ class GroupCommandIT {
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     FailurePolicy policy =
         new FailurePolicy().withCircuitBreaker(new CircuitBreaker(2, 0.8, 1_000, 1));
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(List.of(bootstrap)));
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)));
         Consumer consumer =
             client.consumer(
                 ConsumerConfig.of("stuck", "stuck")

@@ -5,12 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
@@ -456,7 +457,10 @@ class BitFlipIT extends DiskFaultCluster {
         .atMost(Duration.ofMillis(WAIT_MILLIS))
         .ignoreExceptionsInstanceOf(ExecutionException.class)
         .until(
-            () -> client.admin().salvage(broker, request).get(30, TimeUnit.SECONDS),
+            () ->
+                ClusterOperations.of(client.admin())
+                    .salvage(broker, request)
+                    .get(30, TimeUnit.SECONDS),
             PartitionSalvageResponse::getWaiting);
   }
 

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
@@ -16,8 +15,10 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.Random;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -53,7 +54,7 @@ class ByteLimitIT {
 
   private MillraceClient connect() {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
   }
 
   private void create(TopicSpec spec) throws Exception {
@@ -63,7 +64,7 @@ class ByteLimitIT {
   }
 
   /** Sends one record; the refusal, or null if it was stored. */
-  private MillraceException send(Producer producer) throws Exception {
+  private MillraceException send(Producer<byte[], byte[]> producer) throws Exception {
     byte[] value = new byte[VALUE_BYTES];
     random.nextBytes(value);
     try {
@@ -75,8 +76,9 @@ class ByteLimitIT {
   }
 
   private int produceUntilRefused(MillraceClient client) throws Exception {
-    try (Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(1500))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(1500)).build())) {
       for (int acknowledged = 0; ; acknowledged++) {
         MillraceException refusal = send(producer);
         if (refusal != null) {
@@ -92,8 +94,8 @@ class ByteLimitIT {
   }
 
   private boolean takesRecords(MillraceClient client) {
-    try (Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(1000))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(1)).build())) {
       return send(producer) == null;
     } catch (Exception e) {
       throw new AssertionError(e);
@@ -125,7 +127,8 @@ class ByteLimitIT {
 
   @Test
   void aFullPartitionIsReadAndDeletedFromAndTakesRecordsAgain() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withMaxPartitionBytes(LIMIT_BYTES));
+    create(
+        TopicSpec.builder(TOPIC).partitions(1).replicas(3).maxPartitionBytes(LIMIT_BYTES).build());
     try (MillraceClient client = connect()) {
       int acknowledged = produceUntilRefused(client);
       assertThat(acknowledged * (long) VALUE_BYTES)
@@ -154,7 +157,7 @@ class ByteLimitIT {
       produceUntilRefused(client);
       client
           .admin()
-          .alterTopic(TOPIC, new TopicChange(null, null, null, null, 2L * LIMIT_BYTES))
+          .alterTopic(TOPIC, TopicChange.builder().maxPartitionBytes(2L * LIMIT_BYTES).build())
           .get(30, TimeUnit.SECONDS);
       cluster.await("room under a higher limit", WAIT_MILLIS, () -> takesRecords(client));
     }
@@ -162,10 +165,17 @@ class ByteLimitIT {
 
   @Test
   void retentionMakesRoomByItself() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withMaxPartitionBytes(LIMIT_BYTES).withRetentionMillis(2000));
+    create(
+        TopicSpec.builder(TOPIC)
+            .partitions(1)
+            .replicas(3)
+            .maxPartitionBytes(LIMIT_BYTES)
+            .retention(Duration.ofSeconds(2))
+            .build());
     try (MillraceClient client = connect();
-        Producer producer =
-            client.producer(new ProducerConfig().withDeliveryTimeoutMillis(60_000))) {
+        Producer<byte[], byte[]> producer =
+            client.producer(
+                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
       // More than fits: whoever waits is served when the first have become old.
       for (int i = 0; i < 2 * LIMIT_BYTES / VALUE_BYTES; i++) {
         assertThat(send(producer)).isNull();

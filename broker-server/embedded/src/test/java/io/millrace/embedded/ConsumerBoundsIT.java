@@ -15,8 +15,8 @@ import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.MemberNote;
 import java.time.Duration;
@@ -47,13 +47,13 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() throws Exception {
     createTopic(1);
     List<String> bad = new ArrayList<>();
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < LATER; i++) {
         if (i % LATER_PER_PAUSED == 0) {
           bad.add("bad" + i);
-          producer.sendBlocking(record("bad", "bad" + i), 10_000);
+          producer.sendBlocking(record("bad", "bad" + i), Duration.ofSeconds(10));
         }
-        producer.sendBlocking(record("k" + i % 500, "v" + i), 10_000);
+        producer.sendBlocking(record("k" + i % 500, "v" + i), Duration.ofSeconds(10));
       }
     }
     ConsumerConfig config =
@@ -104,10 +104,8 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
 
   private List<MemberNote> pausedNotes()
       throws InterruptedException, ExecutionException, TimeoutException {
-    return client
-        .admin()
-        .groups()
-        .describe(group)
+    return ClusterOperations.of(client.admin())
+        .describeGroup(group)
         .get(30, TimeUnit.SECONDS)
         .membership()
         .getMembersList()
@@ -119,7 +117,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   @Test
   void prefetchOneOverTwelvePartitionsNeverHasTwoOutstanding() throws Exception {
     createTopic(12);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 120; i++) {
         producer.send(record("k" + i, "v" + i).withPartition(i % 12));
       }
@@ -154,7 +152,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
             this::see);
     await().atMost(LONG).until(() -> consumer.assignment().size() == 3);
     List<String> sent = new ArrayList<>();
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int made = 0; made < 3; made++) {
         String name = topic + "-new" + made;
         client.admin().createTopic(TopicSpec.of(name, 3, 3)).get(30, TimeUnit.SECONDS);

@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -13,8 +12,8 @@ import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -64,11 +63,11 @@ abstract class ConsumerGroupFixture {
 
   @AfterEach
   void end() {
-    clients.forEach(c -> c.close(0));
+    clients.forEach(c -> c.close(Duration.ZERO));
   }
 
   MillraceClient newClient() {
-    MillraceClient made = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    MillraceClient made = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
     clients.add(made);
     return made;
   }
@@ -86,14 +85,14 @@ abstract class ConsumerGroupFixture {
   }
 
   void produce(int from, int count, int keys) {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = from; i < from + count; i++) {
         producer.send(record("k" + i % keys, "v" + i));
       }
     }
   }
 
-  ProducerRecord record(String key, String value) {
+  ProducerRecord<byte[], byte[]> record(String key, String value) {
     return ProducerRecord.of(topic, key.getBytes(UTF_8), value.getBytes(UTF_8));
   }
 

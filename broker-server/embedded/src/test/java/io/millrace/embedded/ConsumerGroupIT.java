@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientDeath;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
@@ -19,6 +18,8 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -125,7 +126,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   private void load(AtomicBoolean stop) {
-    try (Producer producer = client.producer(new ProducerConfig().withLingerMillis(1))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofMillis(1)).build())) {
       for (int i = 0; !stop.get(); i++) {
         producer.send(record("k" + i % 97, "v" + i).withPartition(i % 6));
         LockSupport.parkNanos(2_000_000);

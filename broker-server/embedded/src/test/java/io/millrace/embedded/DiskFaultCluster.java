@@ -26,6 +26,7 @@ import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -85,7 +86,13 @@ abstract class DiskFaultCluster {
                 .withElectionTimeoutMillis(electionTimeoutMillis)
                 .withScrubIntervalMillis(scrubMillis));
     try (MillraceClient client = connect()) {
-      TopicSpec topic = TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(SEGMENT_BYTES).withFsync(fsync);
+      TopicSpec topic =
+          TopicSpec.builder(TOPIC)
+              .partitions(1)
+              .replicas(3)
+              .segmentBytes(SEGMENT_BYTES)
+              .fsync(fsync)
+              .build();
       client.admin().createTopic(topic).get(30, TimeUnit.SECONDS);
     }
   }
@@ -102,16 +109,19 @@ abstract class DiskFaultCluster {
 
   MillraceClient connect() {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
   }
 
   void produce(int count) throws Exception {
     List<String> values = new ArrayList<>();
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     try (MillraceClient client = connect();
-        Producer producer =
+        Producer<byte[], byte[]> producer =
             client.producer(
-                new ProducerConfig().withBatchBytes(4096).withDeliveryTimeoutMillis(40_000))) {
+                ProducerConfig.builder()
+                    .batchBytes(4096)
+                    .deliveryTimeout(Duration.ofSeconds(40))
+                    .build())) {
       for (int i = 0; i < count; i++) {
         String value = "record " + sent++ + " " + "x".repeat(random.nextInt(2000));
         values.add(value);

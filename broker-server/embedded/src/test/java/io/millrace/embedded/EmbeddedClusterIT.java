@@ -15,6 +15,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -34,7 +35,7 @@ class EmbeddedClusterIT {
   @BeforeEach
   void start() throws Exception {
     cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   @AfterEach
@@ -48,13 +49,14 @@ class EmbeddedClusterIT {
     client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
     int records = 3000;
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
-    try (Producer producer = client.producer(new ProducerConfig().withBatchBytes(4096))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().batchBytes(4096).build())) {
       for (int i = 0; i < records; i++) {
         receipts.add(
             producer.sendBlocking(
-                new ProducerRecord(
+                new ProducerRecord<>(
                     "orders", i % 2, bytes("k" + i % 10), bytes("v" + i), List.of(), null),
-                30_000));
+                Duration.ofSeconds(30)));
         if (i == records / 2) {
           int leader = cluster.leaderOf("orders", 0);
           cluster.kill(leader);
@@ -95,10 +97,10 @@ class EmbeddedClusterIT {
     client.admin().createTopic(TopicSpec.of("before", 1, 3)).get(30, TimeUnit.SECONDS);
     cluster.kill(3);
     client.admin().createTopic(TopicSpec.of("meanwhile", 3, 3)).get(30, TimeUnit.SECONDS);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int p = 0; p < 3; p++) {
         producer
-            .send(new ProducerRecord("meanwhile", p, null, bytes("v"), List.of(), null))
+            .send(new ProducerRecord<>("meanwhile", p, null, bytes("v"), List.of(), null))
             .get(30, TimeUnit.SECONDS);
       }
     }

@@ -8,12 +8,12 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -113,7 +113,7 @@ class FailedFsyncIT {
                 .withDirectory(directory)
                 .withElectionTimeoutMillis(1000)
                 .withDisks(disks::get));
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()))) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
       client.admin().createTopic(spec(policy)).get(30, TimeUnit.SECONDS);
       produceTwenty(cluster);
       return cluster;
@@ -124,13 +124,15 @@ class FailedFsyncIT {
   }
 
   private static TopicSpec spec(FsyncPolicy policy) {
-    TopicSpec spec = TopicSpec.of(TOPIC, 1, 3).withFsync(policy);
-    return policy == FsyncPolicy.INTERVAL ? spec.withFsyncIntervalMillis(50) : spec;
+    TopicSpec.Builder spec = TopicSpec.builder(TOPIC).partitions(1).replicas(3).fsync(policy);
+    return policy == FsyncPolicy.INTERVAL
+        ? spec.fsyncInterval(Duration.ofMillis(50)).build()
+        : spec.build();
   }
 
   private static void produceTwenty(EmbeddedCluster cluster) throws Exception {
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-        Producer producer = client.producer(new ProducerConfig())) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+        Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 20; i++) {
         byte[] value = ("value " + i).getBytes(StandardCharsets.UTF_8);
         producer.send(ProducerRecord.of(TOPIC, null, value)).get(60, TimeUnit.SECONDS);

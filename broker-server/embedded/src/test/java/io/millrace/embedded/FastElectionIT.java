@@ -4,13 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.common.TopicPartition;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -115,7 +114,7 @@ class FastElectionIT {
       int other = cluster.ids().stream().filter(id -> leads(id, before.term())).findFirst().get();
       RecordMetadata after;
       try (MillraceClient ofNew = MillraceClient.connect(cluster.addressOf(other));
-          Producer producer = ofNew.producer(new ProducerConfig())) {
+          Producer<byte[], byte[]> producer = ofNew.producer()) {
         after =
             producer.send(ProducerRecord.of(TOPIC, null, new byte[1])).get(20, TimeUnit.SECONDS);
       }
@@ -166,12 +165,12 @@ class FastElectionIT {
   }
 
   private MillraceClient connect() {
-    return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   private RecordMetadata produce(String text) throws Exception {
     try (MillraceClient client = connect();
-        Producer producer = client.producer(new ProducerConfig())) {
+        Producer<byte[], byte[]> producer = client.producer()) {
       byte[] value = text.getBytes(StandardCharsets.UTF_8);
       return producer.send(ProducerRecord.of(TOPIC, null, value)).get(20, TimeUnit.SECONDS);
     }

@@ -9,7 +9,6 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
@@ -22,10 +21,12 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -136,12 +137,13 @@ class FullDiskIT {
     try (MillraceClient client = connect()) {
       client
           .admin()
-          .createTopic(TopicSpec.of(topic, 1, 1).withFsync(FsyncPolicy.OS))
+          .createTopic(
+              TopicSpec.builder(topic).partitions(1).replicas(1).fsync(FsyncPolicy.OS).build())
           .get(30, TimeUnit.SECONDS);
     }
     int acknowledged = produce(topic, 50);
     try (MillraceClient client = connect();
-        Producer producer = producer(client, 3000)) {
+        Producer<byte[], byte[]> producer = producer(client, 3000)) {
       // On their way before anybody has looked at the disk: a write itself fails.
       List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int i = 0; i < 300; i++) {
@@ -242,7 +244,7 @@ class FullDiskIT {
     fill(disks.get(full));
     cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(full) < reserve);
     try (MillraceClient client = connect();
-        Producer producer = producer(client, 1500)) {
+        Producer<byte[], byte[]> producer = producer(client, 1500)) {
       fill(disks.get(filling));
       for (int i = 0; i < 100; i++) {
         producer.send(record(TOPIC));
@@ -271,14 +273,15 @@ class FullDiskIT {
 
   private MillraceClient connect() {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
   }
 
   private void create(String topic) throws Exception {
     try (MillraceClient client = connect()) {
       client
           .admin()
-          .createTopic(TopicSpec.of(topic, 1, 3).withSegmentBytes(1 << 20))
+          .createTopic(
+              TopicSpec.builder(topic).partitions(1).replicas(3).segmentBytes(1 << 20).build())
           .get(30, TimeUnit.SECONDS);
     }
   }
@@ -295,15 +298,16 @@ class FullDiskIT {
     }
   }
 
-  private Producer producer(MillraceClient client, int deliveryMillis) {
+  private Producer<byte[], byte[]> producer(MillraceClient client, int deliveryMillis) {
     return client.producer(
-        new ProducerConfig()
-            .withBatchBytes(64 * 1024)
-            .withDeliveryTimeoutMillis(deliveryMillis)
-            .withRequestTimeoutMillis(Math.min(deliveryMillis, 5000)));
+        ProducerConfig.builder()
+            .batchBytes(64 * 1024)
+            .deliveryTimeout(Duration.ofMillis(deliveryMillis))
+            .requestTimeout(Duration.ofMillis(Math.min(deliveryMillis, 5000)))
+            .build());
   }
 
-  private ProducerRecord record(String topic) {
+  private ProducerRecord<byte[], byte[]> record(String topic) {
     byte[] value = new byte[8 * 1024];
     random.nextBytes(value);
     return ProducerRecord.of(topic, null, value);
@@ -311,7 +315,7 @@ class FullDiskIT {
 
   private int produce(String topic, int count) throws Exception {
     try (MillraceClient client = connect();
-        Producer producer = producer(client, 60_000)) {
+        Producer<byte[], byte[]> producer = producer(client, 60_000)) {
       List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int i = 0; i < count; i++) {
         receipts.add(producer.send(record(topic)));
@@ -325,7 +329,7 @@ class FullDiskIT {
 
   private int produceUntilRefused(String topic) throws Exception {
     try (MillraceClient client = connect();
-        Producer producer = producer(client, 3000)) {
+        Producer<byte[], byte[]> producer = producer(client, 3000)) {
       for (int acknowledged = 0; ; acknowledged++) {
         try {
           producer.send(record(topic)).get(30, TimeUnit.SECONDS);
@@ -340,7 +344,7 @@ class FullDiskIT {
 
   private boolean refusedWithDiskFull() {
     try (MillraceClient client = connect();
-        Producer producer = producer(client, 1500)) {
+        Producer<byte[], byte[]> producer = producer(client, 1500)) {
       producer.send(record(TOPIC)).get(30, TimeUnit.SECONDS);
       extra++;
       return false;

@@ -6,15 +6,16 @@ import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.frame.ApiKind;
@@ -38,6 +39,7 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -102,7 +104,9 @@ class GroupsIT {
   private void connect() {
     client =
         MillraceClient.connect(
-            new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(20_000));
+            ClientConfig.builder(cluster.bootstrap())
+                .requestTimeout(Duration.ofSeconds(20))
+                .build());
   }
 
   @AfterEach
@@ -144,14 +148,14 @@ class GroupsIT {
     int coordinators = 0;
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     long started = System.nanoTime();
-    try (Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(60_000))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
       while (transfers < TRANSFERS) {
         for (int i = 0; i < 20; i++) {
           receipts.add(
               producer.sendBlocking(
                   ProducerRecord.of(TOPIC, null, ("record " + receipts.size()).getBytes()),
-                  WAIT_MILLIS));
+                  Duration.ofMillis(WAIT_MILLIS)));
         }
         transfers += moveLeader(random) ? 1 : 0;
         if (transfers / 10 > coordinators) {
@@ -272,7 +276,7 @@ class GroupsIT {
 
   @Test
   void offsetsAndSequencesOutliveEveryRecordEveryProcessAndState() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40);
     claim(7, "m", StartPolicy.START_EARLIEST);
     OffsetRange range = OffsetRange.newBuilder().setFirst(25).setEnd(28).build();
@@ -389,7 +393,7 @@ class GroupsIT {
     GroupTestMember victim = members.get(0);
     Set<Integer> others = new TreeSet<>(members.get(1).holds());
     others.addAll(members.get(2).holds());
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       ledger.forgetPauses();
       produceFor(producer, 1000, () -> false);
       victim.kill();
@@ -412,13 +416,13 @@ class GroupsIT {
   }
 
   /** A record for every partition, again and again. */
-  private void produceFor(Producer producer, long maxMillis, BooleanSupplier until)
+  private void produceFor(Producer<byte[], byte[]> producer, long maxMillis, BooleanSupplier until)
       throws Exception {
     long end = System.nanoTime() + maxMillis * 1_000_000;
     while (System.nanoTime() < end && !until.getAsBoolean()) {
       List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int p = 0; p < PARTITIONS; p++) {
-        receipts.add(producer.send(ProducerRecord.of(TOPIC, new byte[10]).withPartition(p)));
+        receipts.add(producer.send(ProducerRecord.of(TOPIC, p, null, new byte[10])));
       }
       for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(30, TimeUnit.SECONDS);
@@ -439,7 +443,7 @@ class GroupsIT {
     List<GroupTestMember> stale = new ArrayList<>();
     long started = System.nanoTime();
     long[] ends = new long[PARTITIONS];
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int round = 0; round < rounds; round++) {
         for (int i = 0; i < 4 && members.size() < 20; i++) {
           member();
@@ -526,7 +530,12 @@ class GroupsIT {
   @Test
   void tenThousandEmptyLongPollsWriteNothingAndWhatIsKnownOfGroupsIsTold() throws Exception {
     long hour = 3_600_000;
-    create(TopicSpec.of(TOPIC, 1, 3).withRetentionMillis(hour));
+    create(
+        TopicSpec.builder(TOPIC)
+            .partitions(1)
+            .replicas(3)
+            .retention(Duration.ofMillis(hour))
+            .build());
     produce(20);
     claim(5, "m", StartPolicy.START_EARLIEST);
     commit(5, 10);
@@ -561,7 +570,9 @@ class GroupsIT {
     assertThat(still).as("no leader changed while polls were counted").isTrue();
 
     List<OffsetFetchResult> groups =
-        client.admin().groups().at(new TopicPartition(TOPIC, 0)).get(30, TimeUnit.SECONDS);
+        ClusterOperations.of(client.admin())
+            .groupsAt(new TopicPartition(TOPIC, 0))
+            .get(30, TimeUnit.SECONDS);
     assertThat(groups).hasSize(206).isSortedAccordingTo(BY_NAME);
     OffsetFetchResult billing = groups.get(0);
     assertThat(billing.getGroup()).isEqualTo(GROUP);
@@ -575,7 +586,8 @@ class GroupsIT {
     GroupAdmin.Group listed =
         client.admin().groups().list().get(30, TimeUnit.SECONDS).groups().get(0);
     assertThat(listed.name()).isEqualTo(GROUP);
-    assertThat(listed.retentionLeftMillis()).isBetween(hour - WAIT_MILLIS, hour - 1);
+    assertThat(listed.retentionLeft().orElseThrow().toMillis())
+        .isBetween(hour - WAIT_MILLIS, hour - 1);
     List<Gauge> gauges = cluster.broker(cluster.leaderOf(TOPIC, 0)).gauges();
     // Of the first hundred that retention overtakes, and of the first of all; which they are
     // is open here: all wait for records of one moment.
@@ -685,7 +697,7 @@ class GroupsIT {
   // -------------------------------------------------------------------------------------- helpers
 
   private void produce(int count) throws Exception {
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         producer.send(ProducerRecord.of(TOPIC, null, new byte[2000])).get(30, TimeUnit.SECONDS);
       }

@@ -4,14 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.Gauge;
+import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -43,9 +44,11 @@ class HungDiskIT extends DiskFaultCluster {
     CountDownLatch answers = new CountDownLatch(1);
     CountDownLatch stateMachineWaits = new CountDownLatch(1);
     try (MillraceClient client = connect();
-        Producer producer =
-            client.producer(new ProducerConfig().withDeliveryTimeoutMillis(60_000))) {
-      TopicSpec orders = TopicSpec.of(ORDERS.topic(), 1, 3).withFsync(FsyncPolicy.OS);
+        Producer<byte[], byte[]> producer =
+            client.producer(
+                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
+      TopicSpec orders =
+          TopicSpec.builder(ORDERS.topic()).partitions(1).replicas(3).fsync(FsyncPolicy.OS).build();
       client.admin().createTopic(orders).get(30, TimeUnit.SECONDS);
       cluster.await("orders led there too", WAIT_MILLIS, () -> ordersAreLedBy(hung));
       producer.send(order()).get(60, TimeUnit.SECONDS);
@@ -79,7 +82,7 @@ class HungDiskIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  private static ProducerRecord order() {
+  private static ProducerRecord<byte[], byte[]> order() {
     return ProducerRecord.of(ORDERS.topic(), new byte[10]);
   }
 

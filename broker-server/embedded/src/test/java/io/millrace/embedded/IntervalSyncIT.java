@@ -6,9 +6,9 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -39,11 +39,15 @@ class IntervalSyncIT {
     try (EmbeddedCluster cluster =
             EmbeddedCluster.start(
                 EmbeddedCluster.Options.of(1).withDirectory(directory).withDisks(id -> disk));
-        MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-        Producer producer = client.producer(new ProducerConfig())) {
+        MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+        Producer<byte[], byte[]> producer = client.producer()) {
       for (String topic : new String[] {"orders", "payments"}) {
-        TopicSpec spec = TopicSpec.of(topic, 1, 1).withFsync(FsyncPolicy.INTERVAL);
-        client.admin().createTopic(spec.withFsyncIntervalMillis(50)).get(30, TimeUnit.SECONDS);
+        TopicSpec.Builder spec =
+            TopicSpec.builder(topic).partitions(1).replicas(1).fsync(FsyncPolicy.INTERVAL);
+        client
+            .admin()
+            .createTopic(spec.fsyncInterval(Duration.ofMillis(50)).build())
+            .get(30, TimeUnit.SECONDS);
         producer.send(ProducerRecord.of(topic, new byte[10])).get(30, TimeUnit.SECONDS);
       }
       await(both);

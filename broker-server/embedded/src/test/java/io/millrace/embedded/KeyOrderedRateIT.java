@@ -9,7 +9,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Random;
@@ -62,9 +61,10 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     createTopic(12);
     int records = MEASURED + 2 * MARGIN;
     Random random = new Random(1);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < records; i++) {
-        producer.sendBlocking(record("key-" + random.nextInt(KEYS), "v" + i), 30_000);
+        producer.sendBlocking(
+            record("key-" + random.nextInt(KEYS), "v" + i), Duration.ofSeconds(30));
       }
     }
     double bare = bare();

@@ -15,6 +15,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.nio.file.Files;
@@ -42,7 +43,7 @@ class MembershipIT {
 
   private static MillraceClient connect(EmbeddedCluster cluster) {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
   }
 
   private static void create(EmbeddedCluster cluster, String topic, int partitions, int replicas)
@@ -375,7 +376,10 @@ class MembershipIT {
             .failsWithin(LIMIT)
             .withThrowableThat()
             .withMessageContaining("single-0");
-        assertThat(client.admin().groups().describe("billing").get(30, TimeUnit.SECONDS))
+        assertThat(
+                ClusterOperations.of(client.admin())
+                    .describeGroup("billing")
+                    .get(30, TimeUnit.SECONDS))
             .satisfies(
                 told -> assertThat(told.partitions()).singleElement().matches(p -> p.hasError()));
         client.admin().deleteTopic("single").get(30, TimeUnit.SECONDS);

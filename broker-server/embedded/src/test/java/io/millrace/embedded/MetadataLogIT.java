@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -143,7 +144,9 @@ class MetadataLogIT {
   private void createTopic(String name) throws Exception {
     try (MillraceClient client =
         MillraceClient.connect(
-            new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(30_000))) {
+            ClientConfig.builder(cluster.bootstrap())
+                .requestTimeout(Duration.ofSeconds(30))
+                .build())) {
       client.admin().createTopic(TopicSpec.of(name, 1, 3)).get(60, TimeUnit.SECONDS);
     }
   }

@@ -16,6 +16,7 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -50,14 +51,16 @@ class MinorityIT {
   @Test
   void twoDownRefuseAndWhatWasUnknownIsThereOnceOrNever() throws Exception {
     Map<String, Outcome> outcomes = new HashMap<>();
-    ClientConfig config = new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(2000);
+    ClientConfig config =
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(2)).build();
     try (MillraceClient client = MillraceClient.connect(config);
-        Producer producer =
+        Producer<byte[], byte[]> producer =
             client.producer(
-                new ProducerConfig()
-                    .withLingerMillis(1)
-                    .withRequestTimeoutMillis(2000)
-                    .withDeliveryTimeoutMillis(DELIVERY_MILLIS))) {
+                ProducerConfig.builder()
+                    .linger(Duration.ofMillis(1))
+                    .requestTimeout(Duration.ofSeconds(2))
+                    .deliveryTimeout(Duration.ofMillis(DELIVERY_MILLIS))
+                    .build())) {
       client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
       send(producer, "with three", 50, outcomes);
       int leader = cluster.leaderOf(TOPIC, 0);
@@ -81,8 +84,8 @@ class MinorityIT {
       cluster.start(others.get(1));
       cluster.await("leader again", 30_000, () -> cluster.leaderOf(TOPIC, 0) != 0);
     }
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-        Producer producer = client.producer(new ProducerConfig())) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+        Producer<byte[], byte[]> producer = client.producer()) {
       send(producer, "again with three", 20, outcomes);
       verify(client, outcomes);
     }
@@ -95,13 +98,14 @@ class MinorityIT {
         .toList();
   }
 
-  private static void send(Producer producer, String text, int count, Map<String, Outcome> outcomes)
+  private static void send(
+      Producer<byte[], byte[]> producer, String text, int count, Map<String, Outcome> outcomes)
       throws InterruptedException {
     collect(sendAsync(producer, text, count), text, outcomes);
   }
 
   private static List<CompletableFuture<RecordMetadata>> sendAsync(
-      Producer producer, String text, int count) {
+      Producer<byte[], byte[]> producer, String text, int count) {
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       byte[] value = (text + " #" + i).getBytes(StandardCharsets.UTF_8);

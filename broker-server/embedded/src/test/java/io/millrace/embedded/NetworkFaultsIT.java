@@ -8,6 +8,7 @@ import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -63,7 +64,7 @@ class NetworkFaultsIT {
     cluster =
         EmbeddedCluster.start(
             EmbeddedCluster.Options.of(3).withElectionTimeoutMillis(ELECTION_MILLIS));
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
     client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
     cluster.await("first leader", MOVE_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
   }
@@ -166,13 +167,26 @@ class NetworkFaultsIT {
             .setTo(io.millrace.protocol.message.FlowFaults.newBuilder().setDropped(true))
             .setFrom(io.millrace.protocol.message.FlowFaults.getDefaultInstance())
             .build();
-    assertThat(client.admin().setNetworkFaults(leader, List.of(cut)).get(10, TimeUnit.SECONDS))
+    assertThat(
+            ClusterOperations.of(client.admin())
+                .setNetworkFaults(leader, List.of(cut))
+                .get(10, TimeUnit.SECONDS))
         .containsExactly(cut);
-    assertThat(client.admin().networkFaults(leader).get(10, TimeUnit.SECONDS)).containsExactly(cut);
-    assertThat(client.admin().networkFaults(follower).get(10, TimeUnit.SECONDS)).isEmpty();
-    assertThat(client.admin().brokerStatus(leader).get(10, TimeUnit.SECONDS).getNetworkFaultsList())
+    assertThat(ClusterOperations.of(client.admin()).networkFaults(leader).get(10, TimeUnit.SECONDS))
         .containsExactly(cut);
-    assertThat(client.admin().setNetworkFaults(leader, List.of()).get(10, TimeUnit.SECONDS))
+    assertThat(
+            ClusterOperations.of(client.admin()).networkFaults(follower).get(10, TimeUnit.SECONDS))
+        .isEmpty();
+    assertThat(
+            ClusterOperations.of(client.admin())
+                .brokerStatus(leader)
+                .get(10, TimeUnit.SECONDS)
+                .getNetworkFaultsList())
+        .containsExactly(cut);
+    assertThat(
+            ClusterOperations.of(client.admin())
+                .setNetworkFaults(leader, List.of())
+                .get(10, TimeUnit.SECONDS))
         .isEmpty();
     assertThat(cluster.broker(leader).faults().active()).isEmpty();
   }

@@ -8,7 +8,6 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -92,8 +91,8 @@ class NewerFormatIT {
   void refusesAndChangesNothing() throws Exception {
     try (EmbeddedCluster cluster =
         EmbeddedCluster.start(EmbeddedCluster.Options.of(1).withDirectory(directory))) {
-      try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-          Producer producer = client.producer(new ProducerConfig())) {
+      try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+          Producer<byte[], byte[]> producer = client.producer()) {
         client.admin().createTopic(TopicSpec.of("t", 1, 1)).get(30, TimeUnit.SECONDS);
         producer
             .send(ProducerRecord.of("t", null, "value".getBytes(StandardCharsets.UTF_8)))

@@ -9,6 +9,7 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -38,9 +39,12 @@ class OldSurvivorIT {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
       try (MillraceClient client =
               MillraceClient.connect(
-                  new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(40_000));
-          Producer producer =
-              client.producer(new ProducerConfig().withDeliveryTimeoutMillis(50_000))) {
+                  ClientConfig.builder(cluster.bootstrap())
+                      .requestTimeout(Duration.ofSeconds(40))
+                      .build());
+          Producer<byte[], byte[]> producer =
+              client.producer(
+                  ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(50)).build())) {
         Admin admin = client.admin();
         get(admin.createTopic(TopicSpec.of(TOPIC, 1, 3)));
         send(producer);
@@ -105,12 +109,15 @@ class OldSurvivorIT {
   private static int recover(
       Admin admin, EmbeddedCluster cluster, int asked, String topic, Integer... lost)
       throws Exception {
-    RecoverGroupResponse shown = get(admin.recoverGroup(asked, of(topic, "")));
-    get(admin.recoverGroup(shown.getChosen(), of(topic, cluster.clusterId(), lost)));
+    RecoverGroupResponse shown =
+        get(ClusterOperations.of(admin).recoverGroup(asked, of(topic, "")));
+    get(
+        ClusterOperations.of(admin)
+            .recoverGroup(shown.getChosen(), of(topic, cluster.clusterId(), lost)));
     return shown.getChosen();
   }
 
-  private static void send(Producer producer) throws Exception {
+  private static void send(Producer<byte[], byte[]> producer) throws Exception {
     get(producer.send(ProducerRecord.of(TOPIC, null, new byte[100])));
   }
 

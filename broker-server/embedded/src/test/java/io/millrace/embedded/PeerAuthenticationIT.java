@@ -11,8 +11,8 @@ import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
@@ -25,6 +25,7 @@ import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -58,7 +59,7 @@ class PeerAuthenticationIT {
 
   private void start(EmbeddedCluster.Options options) throws Exception {
     cluster = EmbeddedCluster.start(options);
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   private RawClient connect(int broker) throws IOException {
@@ -81,16 +82,18 @@ class PeerAuthenticationIT {
   /** By a client of its own: a broker that was started again listens at another port. */
   private BrokerStatusResponse status(int broker) throws Exception {
     try (MillraceClient own = MillraceClient.connect(cluster.addressOf(broker))) {
-      return own.admin().brokerStatus(broker).get(20, TimeUnit.SECONDS);
+      return ClusterOperations.of(own.admin()).brokerStatus(broker).get(20, TimeUnit.SECONDS);
     }
   }
 
   private void produce(String topic, int count) throws Exception {
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         byte[] value = ("v" + i).getBytes(StandardCharsets.UTF_8);
-        receipts.add(producer.sendBlocking(ProducerRecord.of(topic, null, value), WAIT_MILLIS));
+        receipts.add(
+            producer.sendBlocking(
+                ProducerRecord.of(topic, null, value), Duration.ofMillis(WAIT_MILLIS)));
       }
       for (CompletableFuture<RecordMetadata> receipt : receipts) {
         receipt.get(60, TimeUnit.SECONDS);

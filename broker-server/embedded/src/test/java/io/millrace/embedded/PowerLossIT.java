@@ -17,6 +17,7 @@ import io.millrace.client.producer.RecordMetadata;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -71,7 +72,12 @@ class PowerLossIT {
       try (MillraceClient client = connect(cluster)) {
         client
             .admin()
-            .createTopic(TopicSpec.of(TOPIC, PARTITIONS, 3).withSegmentBytes(64 * 1024))
+            .createTopic(
+                TopicSpec.builder(TOPIC)
+                    .partitions(PARTITIONS)
+                    .replicas(3)
+                    .segmentBytes(64 * 1024)
+                    .build())
             .get(30, TimeUnit.SECONDS);
       }
       for (int round = 1; round <= ROUNDS; round++) {
@@ -89,35 +95,36 @@ class PowerLossIT {
 
   private static MillraceClient connect(EmbeddedCluster cluster) {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(3000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(3)).build());
   }
 
   private void runUntilPowerLoss(EmbeddedCluster cluster) throws Exception {
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     List<String> values = new ArrayList<>();
     ProducerConfig config =
-        new ProducerConfig()
-            .withLingerMillis(1)
-            .withBatchBytes(2048)
-            .withRequestTimeoutMillis(2000)
-            .withDeliveryTimeoutMillis(4000);
+        ProducerConfig.builder()
+            .linger(Duration.ofMillis(1))
+            .batchBytes(2048)
+            .requestTimeout(Duration.ofSeconds(2))
+            .deliveryTimeout(Duration.ofSeconds(4))
+            .build();
     try (MillraceClient client = connect(cluster);
-        Producer producer = client.producer(config)) {
+        Producer<byte[], byte[]> producer = client.producer(config)) {
       long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(50 + random.nextInt(400));
       while (System.nanoTime() < end) {
         String value = "value " + sent++ + " " + "x".repeat(random.nextInt(300));
         values.add(value);
         receipts.add(
             producer.sendBlocking(
-                new ProducerRecord(
+                new ProducerRecord<>(
                     TOPIC, random.nextInt(PARTITIONS), null, bytes(value), List.of(), null),
-                5000));
+                Duration.ofSeconds(5)));
       }
       disks.values().forEach(SimulatedDisk::kill);
       for (int id : cluster.ids()) {
         cluster.kill(id);
       }
-      producer.close(0);
+      producer.close(Duration.ZERO);
     }
     for (int i = 0; i < receipts.size(); i++) {
       CompletableFuture<RecordMetadata> receipt = receipts.get(i);

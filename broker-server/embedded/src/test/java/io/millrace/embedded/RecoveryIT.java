@@ -6,13 +6,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ReplicaHealth;
@@ -41,7 +41,9 @@ class RecoveryIT {
 
   static MillraceClient connect(EmbeddedCluster cluster, int broker) {
     return MillraceClient.connect(
-        new ClientConfig(List.of(cluster.addressOf(broker))).withRequestTimeoutMillis(40_000));
+        ClientConfig.builder(List.of(cluster.addressOf(broker)))
+            .requestTimeout(Duration.ofSeconds(40))
+            .build());
   }
 
   static <T> T get(CompletableFuture<T> future) throws Exception {
@@ -145,8 +147,8 @@ class RecoveryIT {
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
         Awaitility.await().atMost(LIMIT).until(() -> cluster.broker(4).metadataLeader() == 0);
-        int chosen = get(admin.recoverGroup(4, of("", ""))).getChosen();
-        get(admin.recoverGroup(chosen, of("", cluster.clusterId(), 1, 2, 3)));
+        int chosen = get(ClusterOperations.of(admin).recoverGroup(4, of("", ""))).getChosen();
+        get(ClusterOperations.of(admin).recoverGroup(chosen, of("", cluster.clusterId(), 1, 2, 3)));
         int other = 4 + 5 - chosen;
         Awaitility.await()
             .atMost(LIMIT)
@@ -168,19 +170,21 @@ class RecoveryIT {
   }
 
   private static void recoverMetadata(EmbeddedCluster cluster, Admin admin) throws Exception {
-    RecoverGroupResponse shown = get(admin.recoverGroup(1, of("", "")));
+    RecoverGroupResponse shown = get(ClusterOperations.of(admin).recoverGroup(1, of("", "")));
     assertThat(shown.getChosen()).isEqualTo(1);
     assertThat(shown.getHeldList()).hasSize(3);
-    assertThatThrownBy(() -> get(admin.recoverGroup(1, of("", "another", 2, 3))))
+    assertThatThrownBy(
+            () -> get(ClusterOperations.of(admin).recoverGroup(1, of("", "another", 2, 3))))
         .hasMessageContaining("this is cluster " + cluster.clusterId());
-    assertThatThrownBy(() -> get(admin.recoverGroup(1, of("", cluster.clusterId(), 2))))
+    assertThatThrownBy(
+            () -> get(ClusterOperations.of(admin).recoverGroup(1, of("", cluster.clusterId(), 2))))
         .hasMessageContaining("broker [3] does not answer");
-    get(admin.recoverGroup(1, of("", cluster.clusterId(), 2, 3)));
+    get(ClusterOperations.of(admin).recoverGroup(1, of("", cluster.clusterId(), 2, 3)));
     assertThat(cluster.broker(1).leadsMetadata()).isTrue();
   }
 
   private static void recoverPartition(EmbeddedCluster cluster, Admin admin) throws Exception {
-    get(admin.recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
+    get(ClusterOperations.of(admin).recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
     Awaitility.await()
         .atMost(LIMIT)
         .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
@@ -193,7 +197,15 @@ class RecoveryIT {
     try (EmbeddedCluster cluster =
         EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withScrubIntervalMillis(300))) {
       try (MillraceClient client = connect(cluster, 1)) {
-        get(client.admin().createTopic(TopicSpec.of("orders", 1, 3).withSegmentBytes(64 * 1024)));
+        get(
+            client
+                .admin()
+                .createTopic(
+                    TopicSpec.builder("orders")
+                        .partitions(1)
+                        .replicas(3)
+                        .segmentBytes(64 * 1024)
+                        .build()));
         send(client, 200);
         Awaitility.await()
             .atMost(LIMIT)
@@ -214,13 +226,13 @@ class RecoveryIT {
             .atMost(LIMIT)
             .until(() -> status(cluster, 1).getRefill().getStep().startsWith("waits"));
 
-        String text = get(admin.recoverGroup(1, of("orders", ""))).getText();
+        String text = get(ClusterOperations.of(admin).recoverGroup(1, of("orders", ""))).getText();
         Matcher kept = Pattern.compile(", offset (\\d+).*what stands behind them").matcher(text);
         assertThat(kept.find()).as(text).isTrue();
         long end = Long.parseLong(kept.group(1));
         assertThat(end).isBetween(60L, 130L);
 
-        get(admin.recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
+        get(ClusterOperations.of(admin).recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
         Awaitility.await()
             .atMost(LIMIT)
             .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
@@ -233,7 +245,7 @@ class RecoveryIT {
   /** One batch for each record; offset of the last one. */
   private static long send(MillraceClient client, int count) throws Exception {
     long last = -1;
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         last = get(producer.send(ProducerRecord.of("orders", null, new byte[1000]))).offset();
       }
@@ -272,9 +284,16 @@ class RecoveryIT {
         MillraceClient client = connect(cluster, 1)) {
       get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
       assertThatThrownBy(
-              () -> get(client.admin().recoverGroup(1, of("orders", cluster.clusterId(), 3))))
+              () ->
+                  get(
+                      ClusterOperations.of(client.admin())
+                          .recoverGroup(1, of("orders", cluster.clusterId(), 3))))
           .hasMessageContaining("is led by broker");
-      assertThatThrownBy(() -> get(client.admin().recoverGroup(1, of("", cluster.clusterId()))))
+      assertThatThrownBy(
+              () ->
+                  get(
+                      ClusterOperations.of(client.admin())
+                          .recoverGroup(1, of("", cluster.clusterId()))))
           .hasMessageContaining("nothing has to be recovered");
     }
   }
@@ -289,12 +308,13 @@ class RecoveryIT {
       try (SteadyLoad load = new SteadyLoad(client, "orders")) {
         cluster.await("records", 30_000, () -> load.acked() > 200);
         for (int broker : cluster.ids()) {
-          get(client.admin().rebuildReplica(orders, broker));
+          get(ClusterOperations.of(client.admin()).rebuildReplica(orders, broker));
           awaitWhole(cluster, "orders");
           assertThat(filesAside(cluster, broker, "orders")).isPositive();
         }
         cluster.kill(3);
-        assertThatThrownBy(() -> get(client.admin().rebuildReplica(orders, 1)))
+        assertThatThrownBy(
+                () -> get(ClusterOperations.of(client.admin()).rebuildReplica(orders, 1)))
             .hasMessageContaining("only 1 of 3 replicas would have everything");
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
@@ -312,7 +332,10 @@ class RecoveryIT {
               .broker();
       if (only != 3) {
         assertThatThrownBy(
-                () -> get(client.admin().rebuildReplica(new TopicPartition("single", 0), only)))
+                () ->
+                    get(
+                        ClusterOperations.of(client.admin())
+                            .rebuildReplica(new TopicPartition("single", 0), only)))
             .hasMessageContaining("there are no others");
       }
     }

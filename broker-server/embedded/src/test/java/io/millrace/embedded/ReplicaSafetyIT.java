@@ -8,6 +8,7 @@ import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -20,6 +21,7 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -219,8 +221,7 @@ class ReplicaSafetyIT {
     assertThat(cluster.leaderOf(TOPIC, 0)).isZero();
     cluster.await("the new address of broker 1", WAIT_MILLIS, this::everybodyKnowsBroker1);
     try (MillraceClient client = connect()) {
-      client
-          .admin()
+      ClusterOperations.of(client.admin())
           .recoverGroup(
               1,
               RecoverGroupRequest.newBuilder()
@@ -321,15 +322,16 @@ class ReplicaSafetyIT {
 
   private MillraceClient connect() {
     return MillraceClient.connect(
-        new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(5000));
+        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
   }
 
   private RecordMetadata produce(String text, int count) throws Exception {
     awaitLeader();
     RecordMetadata last = null;
     try (MillraceClient client = connect();
-        Producer producer =
-            client.producer(new ProducerConfig().withDeliveryTimeoutMillis(20_000))) {
+        Producer<byte[], byte[]> producer =
+            client.producer(
+                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(20)).build())) {
       for (int i = 0; i < count; i++) {
         byte[] value = (text + " " + i).getBytes(StandardCharsets.UTF_8);
         last = producer.send(ProducerRecord.of(TOPIC, null, value)).get(20, TimeUnit.SECONDS);

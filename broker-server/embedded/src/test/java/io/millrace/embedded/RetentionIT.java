@@ -7,7 +7,6 @@ import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -20,12 +19,14 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -73,7 +74,12 @@ class RetentionIT {
   @Test
   void anIdleTopicIsEmptiedWithinTheStatedBoundOnEveryReplicaAndDisk() throws Exception {
     int retentionMillis = 10_000;
-    create(TopicSpec.of(TOPIC, 1, 3).withRetentionMillis(retentionMillis));
+    create(
+        TopicSpec.builder(TOPIC)
+            .partitions(1)
+            .replicas(3)
+            .retention(Duration.ofMillis(retentionMillis))
+            .build());
     long first = System.nanoTime();
     produce(50, 1000);
     long last = System.nanoTime();
@@ -108,7 +114,7 @@ class RetentionIT {
   void aCappedTopicKeepsItsSizeUnderLoad() throws Exception {
     long cap = 64L << 20;
     long segment = cap / 20;
-    create(TopicSpec.of(TOPIC, 1, 3).withRetentionBytes(cap));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).retentionBytes(cap).build());
     assertThat(client.admin().describeTopic(TOPIC).get(10, TimeUnit.SECONDS).segmentBytes())
         .isEqualTo(segment);
     byte[] value = new byte[64 << 10];
@@ -117,9 +123,11 @@ class RetentionIT {
     long largest = 0;
     List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     long begin = System.nanoTime();
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       for (long sent = 0; sent < total; sent += value.length) {
-        receipts.add(producer.sendBlocking(ProducerRecord.of(TOPIC, null, value), WAIT_MILLIS));
+        receipts.add(
+            producer.sendBlocking(
+                ProducerRecord.of(TOPIC, null, value), Duration.ofMillis(WAIT_MILLIS)));
         long due = begin + TimeUnit.SECONDS.toNanos(1) * sent / bytesPerSecond;
         cluster.await("the next record's time", WAIT_MILLIS, () -> System.nanoTime() >= due);
         if (receipts.size() % 16 == 0) {
@@ -148,7 +156,7 @@ class RetentionIT {
 
   @Test
   void deletedRecordsStayDeletedWhenEverythingIsStartedAgain() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 10_000);
     assertThat(delete(25)).isEqualTo(25);
     assertThat(earliest()).isEqualTo(25);
@@ -178,7 +186,7 @@ class RetentionIT {
 
   @Test
   void whoIsOvertakenIsToldExactlyHowManyRecordsAreGone() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 5_000);
     ReaderConfig config = new ReaderConfig().withPrefetchRecords(5);
     try (Reader told = client.reader(config);
@@ -223,7 +231,7 @@ class RetentionIT {
    */
   @Test
   void aFollowerThatMissedOnlyWhatTheLogStillHasIsServedFromIt() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 10_000);
     int away = follower();
     cluster.stop(away);
@@ -248,7 +256,7 @@ class RetentionIT {
   /** A null snapshot, or an entry that is missing, would end the leader instead. */
   @Test
   void aFollowerThatIsTooFarBehindDoesNotHarmItsLeader() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(20, 10_000);
     int away = follower();
     cluster.stop(away);
@@ -277,7 +285,7 @@ class RetentionIT {
 
   @Test
   void aFollowerIsRefilledFromALogThatHoldsNothing() throws Exception {
-    create(TopicSpec.of(TOPIC, 1, 3).withSegmentBytes(64 << 10));
+    create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(20, 10_000);
     int away = follower();
     cluster.stop(away);
@@ -326,7 +334,9 @@ class RetentionIT {
   private void connect() {
     client =
         MillraceClient.connect(
-            new ClientConfig(cluster.bootstrap()).withRequestTimeoutMillis(20_000));
+            ClientConfig.builder(cluster.bootstrap())
+                .requestTimeout(Duration.ofSeconds(20))
+                .build());
   }
 
   private void create(TopicSpec spec) throws Exception {
@@ -336,8 +346,8 @@ class RetentionIT {
   /** One batch for each record. */
   private RecordMetadata produce(int count, int bytes) throws Exception {
     RecordMetadata last = null;
-    try (Producer producer =
-        client.producer(new ProducerConfig().withDeliveryTimeoutMillis(40_000))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(40)).build())) {
       for (int i = 0; i < count; i++) {
         last =
             producer

@@ -8,7 +8,6 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -33,7 +32,7 @@ final class SteadyLoad implements AutoCloseable {
   private static final long END_MILLIS = 130_000;
 
   private final String topic;
-  private final Producer producer;
+  private final Producer<byte[], byte[]> producer;
   private final Thread sender;
   private final AtomicInteger sent = new AtomicInteger();
   private final AtomicInteger decided = new AtomicInteger();
@@ -46,7 +45,7 @@ final class SteadyLoad implements AutoCloseable {
 
   SteadyLoad(MillraceClient client, String topic) {
     this.topic = topic;
-    this.producer = client.producer(new ProducerConfig());
+    this.producer = client.producer();
     this.sender = new Thread(this::send, "steady-load");
     sender.start();
   }

@@ -6,6 +6,7 @@ import io.millrace.broker.Broker;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.Gauge;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -47,7 +48,7 @@ class TopicDeletionIT {
 
   @Test
   void noConnectionIsLostWhenManyGroupsStop() throws Exception {
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()))) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
       cluster.await(
           "all brokers connected",
           WAIT_MILLIS,
@@ -71,7 +72,7 @@ class TopicDeletionIT {
   /** Connections that all brokers have accepted so far, those of this client included. */
   private long accepted(MillraceClient client) {
     return cluster.ids().stream()
-        .map(id -> client.admin().brokerStatus(id).join())
+        .map(id -> ClusterOperations.of(client.admin()).brokerStatus(id).join())
         .flatMap(status -> status.getGaugesList().stream())
         .filter(gauge -> gauge.getName().equals("net.accepted"))
         .mapToLong(Gauge::getUsed)

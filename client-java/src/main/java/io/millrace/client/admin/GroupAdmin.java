@@ -1,88 +1,113 @@
 package io.millrace.client.admin;
 
-import io.millrace.client.TopicPartition;
-import io.millrace.protocol.message.GroupDescribeResponse;
-import io.millrace.protocol.message.GroupPhase;
-import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * What administrators do with consumer groups.
+ * Lists, describes, resets and deletes consumer groups.
  *
- * <p>Threads: any; futures complete on the client's callback thread.
+ * <pre>{@code
+ * for (GroupAdmin.Group group : client.admin().groups().list().join().groups()) {
+ *   System.out.println(group.name() + " lags by " + group.lagRecords() + " records");
+ * }
+ * }</pre>
  *
- * <p>Errors: every call ends within the request timeout. Everything here can be called again after
- * an unknown outcome.
+ * <p>Threading, timeouts and errors are as in {@link Admin}. Every operation is safe to repeat
+ * after an unknown outcome.
  */
 public interface GroupAdmin {
 
-  /** All groups, by name. */
+  /** Lists all groups, sorted by name. */
   CompletableFuture<Listing> list();
 
-  /**
-   * Members, offsets and lag of one group.
-   *
-   * <p>Fails with UNKNOWN_GROUP when neither the coordinator nor a partition knows it.
-   */
+  /** Returns a group's members, offsets and lag, or fails with the code UNKNOWN_GROUP. */
   CompletableFuture<Description> describe(String group);
 
   /**
-   * What every group has at one partition, by name: committed offset, processed ranges, claim, and
-   * how far its holder was sent the records. As its leader knows it while a majority confirms it.
-   */
-  CompletableFuture<List<OffsetFetchResult>> at(TopicPartition partition);
-
-  /**
-   * Sets committed offsets anew, and reads them back. Nobody can join the group meanwhile.
+   * Overwrites committed offsets and verifies them. No member can join in the meantime. Fails with
+   * the code GROUP_ACTIVE if the group has members.
    *
-   * <p>Fails with GROUP_ACTIVE, naming the members, while the group has some.
-   *
-   * @param force removes and fences the members instead; they come back by themselves afterwards
-   * @return what is committed now
+   * @param force removes and fences the members instead of failing; they rejoin afterwards
+   * @return the new committed offsets
    */
   CompletableFuture<Map<TopicPartition, Long>> reset(
       String group, Map<TopicPartition, Long> offsets, boolean force);
 
   /**
-   * Removes members, offsets and claims of a group, and looks that nothing is left. Called again it
-   * finishes what was begun.
+   * Deletes a group and its offsets. All brokers must be reachable. Calling it again completes an
+   * interrupted deletion.
    *
    * @param force as for {@link #reset}
-   * @return partitions that had something of it
+   * @return the number of partitions that stored state for the group
    */
   CompletableFuture<Integer> delete(String group, boolean force);
 
+  /** The state of a group's membership. */
+  enum State {
+    /** The coordinator did not report the group. */
+    UNKNOWN,
+    /** The group has no members. */
+    EMPTY,
+    /** Every member owns its assigned partitions. */
+    STABLE,
+    /** Some partitions are waiting for their previous owner to release them. */
+    REBALANCING
+  }
+
   /**
-   * @param brokerErrors brokers that could not be asked, with the reason: what they know is missing
+   * The result of {@link #list}.
+   *
+   * @param brokerErrors one message per broker that failed to respond, whose data is missing
    */
   record Listing(List<Group> groups, List<String> brokerErrors) {}
 
   /**
-   * @param lagRecords in the log and not processed, over all partitions
-   * @param lagMillis age of the oldest of them
-   * @param retentionLeftMillis until retention by age may take the first of them; -1 = never, or
-   *     there is none
+   * A summary of one group.
+   *
+   * @param partitions the number of partitions with a committed offset
+   * @param lagRecords the number of unprocessed records in those partitions
+   * @param lagTime the age of the oldest unprocessed record
+   * @param retentionLeft the time until retention may delete an unprocessed record, if ever
    */
   record Group(
       String name,
-      GroupPhase phase,
+      State state,
       int members,
       int partitions,
       long lagRecords,
-      long lagMillis,
-      long retentionLeftMillis) {}
+      Duration lagTime,
+      Optional<Duration> retentionLeft) {}
 
   /**
-   * @param membership null when the group never had members
-   * @param partitions with something of the group, by topic and number; and with an error those of
-   *     which nobody can say it now, because they have no leader
-   * @param brokerErrors as in {@link Listing}
+   * The result of {@link #describe}.
+   *
+   * @param partitions the partitions with a committed offset
+   * @param errors one message per broker or partition that could not be read
    */
   record Description(
       String group,
-      GroupDescribeResponse membership,
-      List<OffsetFetchResult> partitions,
-      List<String> brokerErrors) {}
+      State state,
+      List<Member> members,
+      Map<TopicPartition, PartitionLag> partitions,
+      List<String> errors) {}
+
+  /**
+   * A member of a group.
+   *
+   * @param instanceId the id of a static member, otherwise empty
+   */
+  record Member(
+      String memberId,
+      String instanceId,
+      String clientId,
+      String host,
+      List<TopicPartition> assignment) {}
+
+  /** A group's progress in one partition. Lag is defined as in {@link Group}. */
+  record PartitionLag(
+      CommittedOffset committed, long highWatermark, long lagRecords, Duration lagTime) {}
 }

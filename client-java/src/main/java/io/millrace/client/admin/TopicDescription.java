@@ -1,39 +1,45 @@
 package io.millrace.client.admin;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 
 /**
- * A topic as a broker knows it.
+ * A topic's settings and partitions. {@link TopicSpec.Builder} describes the settings. A limit of
+ * zero means unlimited.
  *
- * @param retentionMillis age at which records go, 0 = never
- * @param retentionBytes of record batches that each partition may hold, 0 = any number
- * @param segmentMillis log time that a segment may span, 0 = any
- * @param maxPartitionBytes at which a partition takes no more records, 0 = any number
- * @param durability what the settings promise, in words
+ * @param id distinguishes the topic from an earlier one with the same name
+ * @param durability a sentence that explains which failures acknowledged records survive
  */
 public record TopicDescription(
     String name,
     UUID id,
     int replicas,
     FsyncPolicy fsync,
-    int fsyncIntervalMillis,
+    Duration fsyncInterval,
     long segmentBytes,
     int maxRecordBytes,
-    long retentionMillis,
+    Duration retention,
     long retentionBytes,
-    long segmentMillis,
+    Duration segmentAge,
     long maxPartitionBytes,
     String durability,
     List<Partition> partitions) {
 
   /**
-   * @param leader broker id, 0 = none known
+   * One partition of the topic.
+   *
+   * @param leader the leader's broker id, or 0 if unknown
+   * @param term the leader's Raft term
    */
   public record Partition(int partition, int leader, long term, List<Replica> replicas) {}
 
   /**
-   * @param started false: assigned, but not yet started for the first time
+   * One replica of a partition.
+   *
+   * @param idx distinguishes the replica from earlier ones on the same broker
+   * @param incarnation identifies the broker's data directory
+   * @param started false if the replica is assigned but has never started
    */
   public record Replica(int broker, int idx, String incarnation, boolean started) {}
 }

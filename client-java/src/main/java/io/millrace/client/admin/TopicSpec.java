@@ -1,144 +1,193 @@
 package io.millrace.client.admin;
 
 import io.millrace.client.internal.util.Checks;
-import java.util.function.Consumer;
+import java.time.Duration;
 
 /**
- * A topic to be created. Zero and null take the cluster's default.
+ * A topic to create. Settings left at zero or null take the cluster's default.
  *
- * @param replicas 1, 3 or 5
- * @param fsyncIntervalMillis with {@link FsyncPolicy#INTERVAL}
- * @param retentionMillis age at which records go; default: they stay
- * @param retentionBytes of record batches that each partition may hold; default: any number
- * @param segmentMillis log time that a segment may span; default: a tenth of the retention time
- * @param maxPartitionBytes at which a partition takes no more records; default: any number
+ * <pre>{@code
+ * TopicSpec.builder("orders").partitions(12).replicas(3).retention(Duration.ofDays(7)).build();
+ * }</pre>
  */
-public record TopicSpec(
-    String name,
-    int partitions,
-    int replicas,
-    FsyncPolicy fsync,
-    int fsyncIntervalMillis,
-    long segmentBytes,
-    int maxRecordBytes,
-    long retentionMillis,
-    long retentionBytes,
-    long segmentMillis,
-    long maxPartitionBytes) {
+public final class TopicSpec {
 
-  public TopicSpec {
-    Checks.topicName(name);
+  private final String name;
+  private final int partitions;
+  private final int replicas;
+  private final FsyncPolicy fsync;
+  private final Duration fsyncInterval;
+  private final int maxRecordBytes;
+  private final Duration retention;
+  private final long retentionBytes;
+  private final long segmentBytes;
+  private final Duration segmentAge;
+  private final long maxPartitionBytes;
+
+  private TopicSpec(Builder builder) {
+    name = Checks.topicName(builder.name);
+    partitions = builder.partitions;
+    replicas = builder.replicas;
+    fsync = builder.fsync;
+    fsyncInterval = builder.fsyncInterval;
+    maxRecordBytes = builder.maxRecordBytes;
+    retention = builder.retention;
+    retentionBytes = builder.retentionBytes;
+    segmentBytes = builder.segmentBytes;
+    segmentAge = builder.segmentAge;
+    maxPartitionBytes = builder.maxPartitionBytes;
     Checks.atLeast("partitions", partitions, 0);
     Checks.atLeast("replicas", replicas, 0);
-    Checks.atLeast("fsyncIntervalMillis", fsyncIntervalMillis, 0);
-    Checks.atLeast("segmentBytes", segmentBytes, 0);
+    Checks.millis("fsyncInterval", fsyncInterval, 0, Integer.MAX_VALUE);
     Checks.atLeast("maxRecordBytes", maxRecordBytes, 0);
-    Checks.atLeast("retentionMillis", retentionMillis, 0);
+    Checks.millis("retention", retention, 0);
     Checks.atLeast("retentionBytes", retentionBytes, 0);
-    Checks.atLeast("segmentMillis", segmentMillis, 0);
+    Checks.atLeast("segmentBytes", segmentBytes, 0);
+    Checks.millis("segmentAge", segmentAge, 0);
     Checks.atLeast("maxPartitionBytes", maxPartitionBytes, 0);
   }
 
-  /** Without limits of age and size. */
-  public TopicSpec(
-      String name,
-      int partitions,
-      int replicas,
-      FsyncPolicy fsync,
-      int fsyncIntervalMillis,
-      long segmentBytes,
-      int maxRecordBytes) {
-    this(
-        name,
-        partitions,
-        replicas,
-        fsync,
-        fsyncIntervalMillis,
-        segmentBytes,
-        maxRecordBytes,
-        0,
-        0,
-        0,
-        0);
-  }
-
+  /** Describes a topic whose other settings are the defaults. */
   public static TopicSpec of(String name, int partitions, int replicas) {
-    return new TopicSpec(name, partitions, replicas, null, 0, 0, 0);
+    return builder(name).partitions(partitions).replicas(replicas).build();
   }
 
-  public TopicSpec withFsync(FsyncPolicy newFsync) {
-    return with(each -> each.fsync = newFsync);
+  public static Builder builder(String name) {
+    return new Builder(name);
   }
 
-  public TopicSpec withFsyncIntervalMillis(int newFsyncIntervalMillis) {
-    return with(each -> each.fsyncIntervalMillis = newFsyncIntervalMillis);
+  public String name() {
+    return name;
   }
 
-  public TopicSpec withSegmentBytes(long newSegmentBytes) {
-    return with(each -> each.segmentBytes = newSegmentBytes);
+  public int partitions() {
+    return partitions;
   }
 
-  public TopicSpec withMaxRecordBytes(int newMaxRecordBytes) {
-    return with(each -> each.maxRecordBytes = newMaxRecordBytes);
+  public int replicas() {
+    return replicas;
   }
 
-  public TopicSpec withRetentionMillis(long newRetentionMillis) {
-    return with(each -> each.retentionMillis = newRetentionMillis);
+  public FsyncPolicy fsync() {
+    return fsync;
   }
 
-  public TopicSpec withRetentionBytes(long newRetentionBytes) {
-    return with(each -> each.retentionBytes = newRetentionBytes);
+  public Duration fsyncInterval() {
+    return fsyncInterval;
   }
 
-  public TopicSpec withSegmentMillis(long newSegmentMillis) {
-    return with(each -> each.segmentMillis = newSegmentMillis);
+  public int maxRecordBytes() {
+    return maxRecordBytes;
   }
 
-  public TopicSpec withMaxPartitionBytes(long newMaxPartitionBytes) {
-    return with(each -> each.maxPartitionBytes = newMaxPartitionBytes);
+  public Duration retention() {
+    return retention;
   }
 
-  private TopicSpec with(Consumer<Fields> change) {
-    Fields fields = new Fields(this);
-    change.accept(fields);
-    return fields.toSpec(name, partitions, replicas);
+  public long retentionBytes() {
+    return retentionBytes;
   }
 
-  /** What may be changed, so that all of them are copied in one place. */
-  private static final class Fields {
+  public long segmentBytes() {
+    return segmentBytes;
+  }
+
+  public Duration segmentAge() {
+    return segmentAge;
+  }
+
+  public long maxPartitionBytes() {
+    return maxPartitionBytes;
+  }
+
+  /** Builds a {@link TopicSpec}. Not thread-safe. */
+  public static final class Builder {
+    private final String name;
+    private int partitions;
+    private int replicas;
     private FsyncPolicy fsync;
-    private int fsyncIntervalMillis;
-    private long segmentBytes;
+    private Duration fsyncInterval = Duration.ZERO;
     private int maxRecordBytes;
-    private long retentionMillis;
+    private Duration retention = Duration.ZERO;
     private long retentionBytes;
-    private long segmentMillis;
+    private long segmentBytes;
+    private Duration segmentAge = Duration.ZERO;
     private long maxPartitionBytes;
 
-    Fields(TopicSpec of) {
-      fsync = of.fsync;
-      fsyncIntervalMillis = of.fsyncIntervalMillis;
-      segmentBytes = of.segmentBytes;
-      maxRecordBytes = of.maxRecordBytes;
-      retentionMillis = of.retentionMillis;
-      retentionBytes = of.retentionBytes;
-      segmentMillis = of.segmentMillis;
-      maxPartitionBytes = of.maxPartitionBytes;
+    private Builder(String name) {
+      this.name = name;
     }
 
-    TopicSpec toSpec(String name, int partitions, int replicas) {
-      return new TopicSpec(
-          name,
-          partitions,
-          replicas,
-          fsync,
-          fsyncIntervalMillis,
-          segmentBytes,
-          maxRecordBytes,
-          retentionMillis,
-          retentionBytes,
-          segmentMillis,
-          maxPartitionBytes);
+    /**
+     * Sets the number of partitions. It cannot be changed later, and limits the number of active
+     * consumers in a group.
+     */
+    public Builder partitions(int partitions) {
+      this.partitions = partitions;
+      return this;
+    }
+
+    /** Sets the number of replicas per partition: 1, 3 or 5. */
+    public Builder replicas(int replicas) {
+      this.replicas = replicas;
+      return this;
+    }
+
+    /** Sets when records are forced to disk. */
+    public Builder fsync(FsyncPolicy fsync) {
+      this.fsync = fsync;
+      return this;
+    }
+
+    /** Sets the interval for {@link FsyncPolicy#INTERVAL}. */
+    public Builder fsyncInterval(Duration fsyncInterval) {
+      this.fsyncInterval = fsyncInterval;
+      return this;
+    }
+
+    /** Sets the maximum size of a record, including its key and headers. */
+    public Builder maxRecordBytes(int maxRecordBytes) {
+      this.maxRecordBytes = maxRecordBytes;
+      return this;
+    }
+
+    /** Sets the age at which records are deleted. Default: unlimited. */
+    public Builder retention(Duration retention) {
+      this.retention = retention;
+      return this;
+    }
+
+    /** Sets the partition size above which the oldest records are deleted. Default: unlimited. */
+    public Builder retentionBytes(long retentionBytes) {
+      this.retentionBytes = retentionBytes;
+      return this;
+    }
+
+    /** Sets the size at which a new log segment is started. */
+    public Builder segmentBytes(long segmentBytes) {
+      this.segmentBytes = segmentBytes;
+      return this;
+    }
+
+    /** Sets the age at which a new log segment is started. Default: a tenth of the retention. */
+    public Builder segmentAge(Duration segmentAge) {
+      this.segmentAge = segmentAge;
+      return this;
+    }
+
+    /** Sets the partition size above which writes are rejected. Default: unlimited. */
+    public Builder maxPartitionBytes(long maxPartitionBytes) {
+      this.maxPartitionBytes = maxPartitionBytes;
+      return this;
+    }
+
+    /**
+     * Validates the settings.
+     *
+     * @throws IllegalArgumentException if a setting is out of range
+     */
+    public TopicSpec build() {
+      return new TopicSpec(this);
     }
   }
 }

@@ -1,8 +1,8 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;

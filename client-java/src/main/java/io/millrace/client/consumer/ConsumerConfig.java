@@ -2,7 +2,6 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.OnLost;
 import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.util.Checks;
 import java.util.List;
 
@@ -52,11 +51,11 @@ public record ConsumerConfig(
     topics = List.copyOf(Checks.notNull("topics", topics));
     patterns = List.copyOf(Checks.notNull("patterns", patterns));
     if (topics.isEmpty() && patterns.isEmpty()) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "group '" + group + "' subscribes to nothing; name a topic or a pattern");
     }
     if (topics.size() + patterns.size() > MAX_SUBSCRIBED) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "group '"
               + group
               + "' subscribes to "
@@ -87,7 +86,7 @@ public record ConsumerConfig(
 
   private static void checkLength(String topicOrPattern, String group) {
     if (topicOrPattern.length() + group.length() + LONGEST_SUFFIX + 1 > Checks.MAX_TOPIC_NAME) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "the names of topic '"
               + topicOrPattern
               + "' and group '"

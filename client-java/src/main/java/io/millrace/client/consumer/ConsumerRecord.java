@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.Header;
+import io.millrace.common.TopicPartition;
 import java.util.List;
 
 /**

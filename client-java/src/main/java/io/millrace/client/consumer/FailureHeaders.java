@@ -1,6 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.producer.StandardHeaders;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
 import java.io.PrintWriter;
 import java.io.StringWriter;
@@ -77,7 +77,7 @@ public record FailureHeaders(
   /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<Header> headers = record.headers();
-    String topic = StandardHeaders.text(headers, ORIGIN_TOPIC);
+    String topic = TextHeaders.text(headers, ORIGIN_TOPIC);
     if (topic == null) {
       return null;
     }
@@ -86,12 +86,12 @@ public record FailureHeaders(
         (int) number(headers, ORIGIN_PARTITION, -1),
         number(headers, ORIGIN_OFFSET, -1),
         number(headers, ORIGIN_TIMESTAMP, record.timestampMillis()),
-        StandardHeaders.text(headers, GROUP),
+        TextHeaders.text(headers, GROUP),
         (int) number(headers, STAGE, 0),
         (int) number(headers, ATTEMPTS, 0),
-        kind(StandardHeaders.text(headers, KIND)),
-        StandardHeaders.text(headers, REASON),
-        StandardHeaders.text(headers, STACK),
+        kind(TextHeaders.text(headers, KIND)),
+        TextHeaders.text(headers, REASON),
+        TextHeaders.text(headers, STACK),
         number(headers, FIRST_AT, 0),
         number(headers, LAST_AT, 0),
         number(headers, DUE_AT, 0));
@@ -107,12 +107,12 @@ public record FailureHeaders(
    * with topic {@code a.b} in group {@code c} and topic {@code a} in group {@code b.c}.
    */
   public static boolean belongsTo(String group, List<Header> headers) {
-    String failed = StandardHeaders.text(headers, GROUP);
+    String failed = TextHeaders.text(headers, GROUP);
     return failed == null || failed.equals(group);
   }
 
   private static long number(List<Header> headers, String name, long defaultValue) {
-    Long number = StandardHeaders.number(headers, name);
+    Long number = TextHeaders.number(headers, name);
     return number == null ? defaultValue : number;
   }
 
@@ -133,19 +133,19 @@ public record FailureHeaders(
   /** Returns the given headers with their failure headers replaced by these. */
   public List<Header> addTo(List<Header> headers) {
     List<Header> all = new ArrayList<>(without(headers));
-    StandardHeaders.add(all, ORIGIN_TOPIC, originTopic);
-    StandardHeaders.add(all, ORIGIN_PARTITION, originPartition);
-    StandardHeaders.add(all, ORIGIN_OFFSET, originOffset);
-    StandardHeaders.add(all, ORIGIN_TIMESTAMP, originTimestampMillis);
-    StandardHeaders.add(all, GROUP, group);
-    StandardHeaders.add(all, STAGE, stage);
-    StandardHeaders.add(all, ATTEMPTS, attempts);
-    StandardHeaders.add(all, KIND, kind);
-    StandardHeaders.add(all, REASON, truncate(reason, MAX_REASON_CHARS));
-    StandardHeaders.add(all, STACK, truncate(stack, MAX_STACK_CHARS));
-    StandardHeaders.add(all, FIRST_AT, firstFailureMillis);
-    StandardHeaders.add(all, LAST_AT, lastFailureMillis);
-    StandardHeaders.add(all, DUE_AT, dueMillis);
+    TextHeaders.add(all, ORIGIN_TOPIC, originTopic);
+    TextHeaders.add(all, ORIGIN_PARTITION, originPartition);
+    TextHeaders.add(all, ORIGIN_OFFSET, originOffset);
+    TextHeaders.add(all, ORIGIN_TIMESTAMP, originTimestampMillis);
+    TextHeaders.add(all, GROUP, group);
+    TextHeaders.add(all, STAGE, stage);
+    TextHeaders.add(all, ATTEMPTS, attempts);
+    TextHeaders.add(all, KIND, kind);
+    TextHeaders.add(all, REASON, truncate(reason, MAX_REASON_CHARS));
+    TextHeaders.add(all, STACK, truncate(stack, MAX_STACK_CHARS));
+    TextHeaders.add(all, FIRST_AT, firstFailureMillis);
+    TextHeaders.add(all, LAST_AT, lastFailureMillis);
+    TextHeaders.add(all, DUE_AT, dueMillis);
     return all;
   }
 

@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicPartition;
+import io.millrace.common.TopicPartition;
 
 /**
  * Told which partitions a consumer works on: of each its beginning, and then one end, given back or

@@ -3,12 +3,19 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 
-/** The client, producer or reader was closed. UNKNOWN when the record or request had been sent. */
+/**
+ * The client, or a producer, consumer or reader created from it, is closed. If a fatal error closed
+ * it, that error is the cause. The outcome is unknown if the request had already been sent.
+ */
 public final class ClientClosedException extends RequestFailedException {
 
   private static final long serialVersionUID = 1L;
 
   public ClientClosedException(String message, Outcome outcome) {
-    super(ErrorCode.CLIENT_CLOSED, message, outcome, null);
+    this(message, outcome, null);
+  }
+
+  public ClientClosedException(String message, Outcome outcome, Throwable cause) {
+    super(ErrorCode.CLIENT_CLOSED, message, outcome, cause);
   }
 }

@@ -1,7 +1,7 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 
 /**
  * Records that this reader has read are gone from the log: a topic with fsync interval or os lost

@@ -1,7 +1,7 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 
 /** The position is beyond the end of the log. */
 public final class OffsetOutOfRangeException extends PartitionException {

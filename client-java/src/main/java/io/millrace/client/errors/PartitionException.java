@@ -1,8 +1,8 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 
 /** What stops the reading of one partition until the application decides. */
 public abstract class PartitionException extends MillraceException {

@@ -1,7 +1,7 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 
 /** Retention deleted records before they were read. Seek to {@link #logStartOffset} to go on. */
 public final class RecordsLostException extends PartitionException {

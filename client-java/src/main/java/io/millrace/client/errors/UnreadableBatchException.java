@@ -1,7 +1,7 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 
 /**
  * A batch that stays unreadable after it was fetched again: bad checksum, or larger than the

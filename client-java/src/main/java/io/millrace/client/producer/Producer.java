@@ -1,51 +1,66 @@
 package io.millrace.client.producer;
 
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Sends records. One producer serves any number of threads and topics.
+ * Sends records to any number of topics. A producer is thread-safe; share one instead of creating
+ * one per record.
  *
- * <p>Order: records that one thread sends to one partition are stored in the order of its calls,
- * retries included, each once.
+ * <pre>{@code
+ * try (Producer<String, String> producer = client.producer(Serdes.string(), Serdes.string())) {
+ *   RecordMetadata ack = producer.send(ProducerRecord.of("orders", "anna", "bread")).join();
+ *   System.out.println("Stored in partition " + ack.partition() + " at offset " + ack.offset());
+ * }
+ * }</pre>
  *
- * <p>Threads: all methods from any thread, also inside a callback of a future. Futures complete on
- * the client's one callback thread: a slow callback delays other callbacks, never the network; a
- * callback must not wait for another future of this client.
+ * <p><b>Ordering.</b> The records that one thread sends to one partition are stored in order and
+ * without duplicates, even when they are retried (the idempotent producer of KIP-98).
  *
- * <p>Errors: a future fails with a {@link io.millrace.common.MillraceException} whose {@code
- * outcome()} says whether the record is certainly not stored (NOT_DONE) or may be (UNKNOWN).
- * Nothing is thrown by {@code send}.
+ * <p><b>Errors.</b> A failed future holds a {@link io.millrace.common.MillraceException}. Its
+ * {@code outcome()} is NOT_DONE if the record was certainly not stored, and UNKNOWN if it may have
+ * been.
+ *
+ * <p><b>Callbacks.</b> Futures complete on the client's single callback thread. A slow callback
+ * delays other callbacks but not network I/O. A callback may call any method of the producer, but
+ * must not wait for another future of the same client.
+ *
+ * @param <K> the key type
+ * @param <V> the value type
  */
-public interface Producer extends AutoCloseable {
+public interface Producer<K, V> extends AutoCloseable {
 
   /**
-   * Returns at once, whether brokers are up or not. When the producer's memory is used up the
-   * future has failed with {@link io.millrace.client.errors.BufferFullException}.
+   * Serializes and buffers a record. Never blocks, even if no broker is reachable. If the buffer is
+   * full, the future fails with {@link io.millrace.client.errors.BufferFullException}. An exception
+   * from a serde is thrown to the caller.
+   *
+   * @return a future that completes when a majority of the partition's replicas has the record
+   * @throws IllegalArgumentException if the topic name, a header or the timestamp is invalid
    */
-  CompletableFuture<RecordMetadata> send(ProducerRecord record);
+  CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record);
 
   /**
-   * As {@link #send}, but waits up to {@code maxBlockMillis} for memory. On the callback thread it
-   * does not wait, because memory comes free only when callbacks have run.
+   * Like {@link #send}, but waits up to {@code maxBlock} for buffer space. It does not wait when
+   * called from a callback, because space is freed only after callbacks have run.
    */
-  CompletableFuture<RecordMetadata> sendBlocking(ProducerRecord record, long maxBlockMillis)
+  CompletableFuture<RecordMetadata> sendBlocking(ProducerRecord<K, V> record, Duration maxBlock)
       throws InterruptedException;
 
   /**
-   * Sends what waits without regard to the linger time and returns when every record sent before is
-   * decided and, unless this is the callback thread, its future complete. Ends at the delivery
-   * timeout at the latest. An interrupt ends the wait and stays set.
+   * Sends buffered records without lingering and waits until all earlier sends have succeeded or
+   * failed, which takes at most the delivery timeout. Their futures are then complete, unless the
+   * caller is a callback. An interrupt ends the wait and leaves the interrupt flag set.
    */
   void flush();
 
-  /** Closes after a flush, within the delivery timeout. */
+  /** Flushes and closes the producer. Takes at most the delivery timeout. */
   @Override
   void close();
 
   /**
-   * Takes no further records, flushes for at most {@code timeoutMillis}, and fails what is left
-   * with {@link io.millrace.client.errors.ClientClosedException}, whose outcome says whether the
-   * record may be stored. Calling it again is harmless.
+   * Rejects new records, flushes for at most {@code timeout}, and fails the remaining sends with
+   * {@link io.millrace.client.errors.ClientClosedException}. Closing twice is harmless.
    */
-  void close(long timeoutMillis);
+  void close(Duration timeout);
 }

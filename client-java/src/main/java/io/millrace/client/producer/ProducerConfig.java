@@ -1,194 +1,214 @@
 package io.millrace.client.producer;
 
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
 import io.millrace.common.Compression;
+import java.time.Duration;
+import java.util.Properties;
 
 /**
- * Settings of a {@link Producer}.
+ * Immutable settings of a {@link Producer}. The {@link Builder} documents each setting. Idempotence
+ * and acknowledgement by a majority are always on.
  *
- * @param lingerMillis how long a batch waits for more records; 0 = sent at once, which under load
- *     still makes batches because records gather while requests are under way
- * @param batchBytes a batch is closed at this size before compression; one larger record makes a
- *     batch of its own
- * @param bufferBytes memory for records that are not decided yet: their bytes and {@value
- *     #RECORD_OVERHEAD_BYTES} per record. Beyond it {@code send} fails and {@code sendBlocking}
- *     waits
- * @param deliveryTimeoutMillis from {@code send} to the end of all attempts; at most 12 hours,
- *     since brokers recognise a repetition as long as they remember the producer, which is 24
- * @param requestTimeoutMillis how long one attempt waits for its answer
- * @param maxInFlightPerPartition batches sent and undecided per partition, at most 5: brokers
- *     recognise a repetition among the last five batches
- * @param retryBackoffMillis wait before a repetition; doubles up to retryBackoffMaxMillis, with 20
- *     % jitter
+ * <pre>{@code
+ * ProducerConfig config =
+ *     ProducerConfig.builder().linger(Duration.ofMillis(20)).compression(Compression.GZIP).build();
+ * }</pre>
  */
-public record ProducerConfig(
-    int lingerMillis,
-    int batchBytes,
-    Compression compression,
-    long bufferBytes,
-    int deliveryTimeoutMillis,
-    int requestTimeoutMillis,
-    int maxInFlightPerPartition,
-    int retryBackoffMillis,
-    int retryBackoffMaxMillis) {
+public final class ProducerConfig {
 
-  public static final int DEFAULT_LINGER_MILLIS = 5;
-  public static final int DEFAULT_BATCH_BYTES = 128 << 10;
-  public static final Compression DEFAULT_COMPRESSION = Compression.NONE;
-  public static final long DEFAULT_BUFFER_BYTES = 32L << 20;
-  public static final int DEFAULT_DELIVERY_TIMEOUT_MILLIS = 120_000;
-  public static final int DEFAULT_REQUEST_TIMEOUT_MILLIS = 30_000;
-  public static final int DEFAULT_MAX_IN_FLIGHT_PER_PARTITION = 5;
-  public static final int DEFAULT_RETRY_BACKOFF_MILLIS = 20;
-  public static final int DEFAULT_RETRY_BACKOFF_MAX_MILLIS = 1_000;
-
-  /** Counted per record beside its bytes: its future and what hangs on it. */
-  public static final int RECORD_OVERHEAD_BYTES = 64;
-
-  public static final int MAX_DELIVERY_TIMEOUT_MILLIS = 12 * 3_600_000;
+  /** The longest delivery timeout. Brokers must remember a producer for longer than it retries. */
+  public static final Duration MAX_DELIVERY_TIMEOUT = Duration.ofHours(12);
 
   private static final int MIN_BATCH_BYTES = 256;
   private static final int MAX_BATCH_BYTES = 16 << 20;
 
-  public ProducerConfig {
-    Checks.between("lingerMillis", lingerMillis, 0, 60_000);
+  private final Duration linger;
+  private final int batchBytes;
+  private final Compression compression;
+  private final long bufferBytes;
+  private final Duration deliveryTimeout;
+  private final Duration requestTimeout;
+  private final int maxInFlightPerPartition;
+  private final Duration retryBackoff;
+  private final Duration retryBackoffMax;
+
+  private ProducerConfig(Builder builder) {
+    linger = builder.linger;
+    batchBytes = builder.batchBytes;
+    compression = builder.compression;
+    bufferBytes = builder.bufferBytes;
+    deliveryTimeout = builder.deliveryTimeout;
+    requestTimeout = builder.requestTimeout;
+    maxInFlightPerPartition = builder.maxInFlightPerPartition;
+    retryBackoff = builder.retryBackoff;
+    retryBackoffMax = builder.retryBackoffMax;
+    Checks.millis("linger", linger, 0, 60_000);
     Checks.between("batchBytes", batchBytes, MIN_BATCH_BYTES, MAX_BATCH_BYTES);
     Checks.notNull("compression", compression);
     Checks.atLeast("bufferBytes", bufferBytes, batchBytes);
-    Checks.between("deliveryTimeoutMillis", deliveryTimeoutMillis, 1, MAX_DELIVERY_TIMEOUT_MILLIS);
-    Checks.atLeast("requestTimeoutMillis", requestTimeoutMillis, 1);
+    Checks.millis("deliveryTimeout", deliveryTimeout, 1, MAX_DELIVERY_TIMEOUT.toMillis());
+    Checks.millis("requestTimeout", requestTimeout, 1, Integer.MAX_VALUE);
     Checks.between("maxInFlightPerPartition", maxInFlightPerPartition, 1, 5);
-    Checks.atLeast("retryBackoffMillis", retryBackoffMillis, 1);
-    Checks.atLeast("retryBackoffMaxMillis", retryBackoffMaxMillis, retryBackoffMillis);
+    long backoff = Checks.millis("retryBackoff", retryBackoff, 1);
+    Checks.millis("retryBackoffMax", retryBackoffMax, backoff, Integer.MAX_VALUE);
   }
 
-  public ProducerConfig() {
-    this(
-        DEFAULT_LINGER_MILLIS,
-        DEFAULT_BATCH_BYTES,
-        DEFAULT_COMPRESSION,
-        DEFAULT_BUFFER_BYTES,
-        DEFAULT_DELIVERY_TIMEOUT_MILLIS,
-        DEFAULT_REQUEST_TIMEOUT_MILLIS,
-        DEFAULT_MAX_IN_FLIGHT_PER_PARTITION,
-        DEFAULT_RETRY_BACKOFF_MILLIS,
-        DEFAULT_RETRY_BACKOFF_MAX_MILLIS);
+  public static Builder builder() {
+    return new Builder();
   }
 
-  public ProducerConfig withLingerMillis(int lingerMillis) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  /** Reads the keys named by the {@link Builder} methods and ignores all others. */
+  public static ProducerConfig from(Properties properties) {
+    Builder builder = builder();
+    new ConfigProperties(properties)
+        .millis("linger.ms", builder::linger)
+        .integer("batch.size", builder::batchBytes)
+        .enumValue("compression.type", Compression.class, builder::compression)
+        .longValue("buffer.memory", builder::bufferBytes)
+        .millis("delivery.timeout.ms", builder::deliveryTimeout)
+        .millis("request.timeout.ms", builder::requestTimeout)
+        .integer("max.in.flight.requests.per.connection", builder::maxInFlightPerPartition)
+        .millis("retry.backoff.ms", builder::retryBackoff)
+        .millis("retry.backoff.max.ms", builder::retryBackoffMax);
+    return builder.build();
   }
 
-  public ProducerConfig withBatchBytes(int batchBytes) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public Duration linger() {
+    return linger;
   }
 
-  public ProducerConfig withCompression(Compression compression) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public int batchBytes() {
+    return batchBytes;
   }
 
-  public ProducerConfig withBufferBytes(long bufferBytes) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public Compression compression() {
+    return compression;
   }
 
-  public ProducerConfig withDeliveryTimeoutMillis(int deliveryTimeoutMillis) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public long bufferBytes() {
+    return bufferBytes;
   }
 
-  public ProducerConfig withRequestTimeoutMillis(int requestTimeoutMillis) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public Duration deliveryTimeout() {
+    return deliveryTimeout;
   }
 
-  public ProducerConfig withMaxInFlightPerPartition(int maxInFlightPerPartition) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public Duration requestTimeout() {
+    return requestTimeout;
   }
 
-  public ProducerConfig withRetryBackoffMillis(int retryBackoffMillis) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public int maxInFlightPerPartition() {
+    return maxInFlightPerPartition;
   }
 
-  public ProducerConfig withRetryBackoffMaxMillis(int retryBackoffMaxMillis) {
-    return new ProducerConfig(
-        lingerMillis,
-        batchBytes,
-        compression,
-        bufferBytes,
-        deliveryTimeoutMillis,
-        requestTimeoutMillis,
-        maxInFlightPerPartition,
-        retryBackoffMillis,
-        retryBackoffMaxMillis);
+  public Duration retryBackoff() {
+    return retryBackoff;
+  }
+
+  public Duration retryBackoffMax() {
+    return retryBackoffMax;
+  }
+
+  /** Builds a {@link ProducerConfig}. Not thread-safe. */
+  public static final class Builder {
+    private Duration linger = Duration.ofMillis(5);
+    private int batchBytes = 128 << 10;
+    private Compression compression = Compression.NONE;
+    private long bufferBytes = 32L << 20;
+    private Duration deliveryTimeout = Duration.ofMinutes(2);
+    private Duration requestTimeout = Duration.ofSeconds(30);
+    private int maxInFlightPerPartition = 5;
+    private Duration retryBackoff = Duration.ofMillis(20);
+    private Duration retryBackoffMax = Duration.ofSeconds(1);
+
+    private Builder() {}
+
+    /**
+     * Sets how long a batch waits for more records. Under load, batches form even at zero. Default:
+     * 5 ms. Property: {@code linger.ms}.
+     */
+    public Builder linger(Duration linger) {
+      this.linger = linger;
+      return this;
+    }
+
+    /**
+     * Sets the maximum batch size before compression. A larger record is sent alone. Default: 128
+     * KiB. Property: {@code batch.size}.
+     */
+    public Builder batchBytes(int batchBytes) {
+      this.batchBytes = batchBytes;
+      return this;
+    }
+
+    /**
+     * Sets the codec. LZ4, Snappy and zstd need their library on the class path. Default: none.
+     * Property: {@code compression.type}.
+     */
+    public Builder compression(Compression compression) {
+      this.compression = compression;
+      return this;
+    }
+
+    /**
+     * Sets the memory for unacknowledged records, counting 64 extra bytes for each. Default: 32
+     * MiB. Property: {@code buffer.memory}.
+     */
+    public Builder bufferBytes(long bufferBytes) {
+      this.bufferBytes = bufferBytes;
+      return this;
+    }
+
+    /**
+     * Sets the time limit of a send, retries included; at most 12 hours. Default: 2 min. Property:
+     * {@code delivery.timeout.ms}.
+     */
+    public Builder deliveryTimeout(Duration deliveryTimeout) {
+      this.deliveryTimeout = deliveryTimeout;
+      return this;
+    }
+
+    /**
+     * Sets how long one attempt waits for a response. Default: 30 s. Property: {@code
+     * request.timeout.ms}.
+     */
+    public Builder requestTimeout(Duration requestTimeout) {
+      this.requestTimeout = requestTimeout;
+      return this;
+    }
+
+    /**
+     * Limits the unacknowledged batches per partition; at most 5, because brokers detect duplicates
+     * among the last five. Default: 5. Property: {@code max.in.flight.requests.per.connection}.
+     */
+    public Builder maxInFlightPerPartition(int maxInFlightPerPartition) {
+      this.maxInFlightPerPartition = maxInFlightPerPartition;
+      return this;
+    }
+
+    /**
+     * Sets the delay before a retry. It doubles with each failure. Default: 20 ms. Property: {@code
+     * retry.backoff.ms}.
+     */
+    public Builder retryBackoff(Duration retryBackoff) {
+      this.retryBackoff = retryBackoff;
+      return this;
+    }
+
+    /** Sets the longest retry delay. Default: 1 s. Property: {@code retry.backoff.max.ms}. */
+    public Builder retryBackoffMax(Duration retryBackoffMax) {
+      this.retryBackoffMax = retryBackoffMax;
+      return this;
+    }
+
+    /**
+     * Validates the settings.
+     *
+     * @throws IllegalArgumentException if a setting is out of range
+     */
+    public ProducerConfig build() {
+      return new ProducerConfig(this);
+    }
   }
 }

@@ -1,8 +1,6 @@
 package io.millrace.client.producer;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
 import java.util.ArrayList;
 import java.util.List;
@@ -44,8 +42,8 @@ public record StandardHeaders(
   }
 
   /** Of a message that follows from this one. */
-  public static StandardHeaders causedBy(ConsumerRecord<?, ?> cause, String type) {
-    StandardHeaders of = of(cause.headers());
+  public static StandardHeaders causedBy(List<Header> cause, String type) {
+    StandardHeaders of = of(cause);
     String id = MessageIds.next().toString();
     String correlation = of.correlationId != null ? of.correlationId : of.messageId;
     return new StandardHeaders(
@@ -61,13 +59,13 @@ public record StandardHeaders(
   /** What is there of them; a number that is none is left out. */
   public static StandardHeaders of(List<Header> headers) {
     return new StandardHeaders(
-        text(headers, MESSAGE_ID),
-        text(headers, CORRELATION_ID),
-        text(headers, CAUSATION_ID),
-        text(headers, TYPE),
-        number(headers, ENTITY_VERSION),
-        number(headers, OCCURRED_AT),
-        text(headers, ORIGIN));
+        TextHeaders.text(headers, MESSAGE_ID),
+        TextHeaders.text(headers, CORRELATION_ID),
+        TextHeaders.text(headers, CAUSATION_ID),
+        TextHeaders.text(headers, TYPE),
+        TextHeaders.number(headers, ENTITY_VERSION),
+        TextHeaders.number(headers, OCCURRED_AT),
+        TextHeaders.text(headers, ORIGIN));
   }
 
   public StandardHeaders withEntityVersion(long entityVersion) {
@@ -87,39 +85,13 @@ public record StandardHeaders(
 
   public List<Header> toHeaders() {
     List<Header> headers = new ArrayList<>();
-    add(headers, MESSAGE_ID, messageId);
-    add(headers, CORRELATION_ID, correlationId);
-    add(headers, CAUSATION_ID, causationId);
-    add(headers, TYPE, type);
-    add(headers, ENTITY_VERSION, entityVersion);
-    add(headers, OCCURRED_AT, occurredAtMillis);
-    add(headers, ORIGIN, origin);
+    TextHeaders.add(headers, MESSAGE_ID, messageId);
+    TextHeaders.add(headers, CORRELATION_ID, correlationId);
+    TextHeaders.add(headers, CAUSATION_ID, causationId);
+    TextHeaders.add(headers, TYPE, type);
+    TextHeaders.add(headers, ENTITY_VERSION, entityVersion);
+    TextHeaders.add(headers, OCCURRED_AT, occurredAtMillis);
+    TextHeaders.add(headers, ORIGIN, origin);
     return headers;
-  }
-
-  public static void add(List<Header> headers, String name, Object value) {
-    if (value != null) {
-      headers.add(new Header(name, value.toString().getBytes(UTF_8)));
-    }
-  }
-
-  /** The last header of that name; null = there is none, or it has no value. */
-  public static String text(List<Header> headers, String name) {
-    for (int i = headers.size() - 1; i >= 0; i--) {
-      if (headers.get(i).key().equals(name)) {
-        byte[] value = headers.get(i).value();
-        return value == null ? null : new String(value, UTF_8);
-      }
-    }
-    return null;
-  }
-
-  public static Long number(List<Header> headers, String name) {
-    String text = text(headers, name);
-    try {
-      return text == null ? null : Long.valueOf(text);
-    } catch (NumberFormatException e) {
-      return null;
-    }
   }
 }

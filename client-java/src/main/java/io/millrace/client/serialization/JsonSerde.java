@@ -3,7 +3,6 @@ package io.millrace.client.serialization;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import io.millrace.client.errors.DeserializationException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.util.Checks;
 import java.io.IOException;
 
@@ -37,7 +36,7 @@ public final class JsonSerde<T> implements Serde<T> {
     try {
       return object == null ? null : mapper.writeValueAsBytes(object);
     } catch (JsonProcessingException e) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "a " + type.getName() + " cannot be written as JSON: " + e.getOriginalMessage());
     }
   }

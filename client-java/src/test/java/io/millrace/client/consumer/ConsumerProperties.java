@@ -104,9 +104,9 @@ class ConsumerProperties {
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
       assertThat(consumer.stats().dropped()).isZero();
-      client.close(0);
+      client.close(Duration.ZERO);
     }
-    sender.close(0);
+    sender.close(Duration.ZERO);
     check(handled, records);
   }
 
@@ -157,9 +157,9 @@ class ConsumerProperties {
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
       assertThat(consumer.stats().dropped()).isZero();
-      client.close(0);
+      client.close(Duration.ZERO);
     }
-    sender.close(0);
+    sender.close(Duration.ZERO);
     check(handled, records);
   }
 
@@ -197,14 +197,15 @@ class ConsumerProperties {
   }
 
   private static MillraceClient newClient() {
-    return MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   /** Returns the number of records for each key. */
   private static Map<Integer, Integer> produce(MillraceClient client, String topic, Random random) {
     Map<Integer, Integer> next = new HashMap<>();
-    try (Producer producer =
-        client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder().linger(Duration.ofSeconds(60)).batchBytes(1 << 20).build())) {
       for (int batch = 0; batch < 8; batch++) {
         int size = 1 + random.nextInt(30);
         for (int i = 0; i < size; i++) {

@@ -8,12 +8,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ConsumerFixture;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.CommitRequest;
@@ -78,10 +77,10 @@ class ConsumerTest extends ConsumerFixture {
   @Test
   void ackRequiresManualMode() {
     Consumer consumer = client.consumer(config("one"), this::see);
-    assertThatThrownBy(() -> consumer.poll(1)).isInstanceOf(InvalidArgumentException.class);
+    assertThatThrownBy(() -> consumer.poll(1)).isInstanceOf(IllegalArgumentException.class);
     assertThatThrownBy(
             () -> consumer.ack(new ConsumerRecord<>("one", 0, 0, 0, null, null, List.of())))
-        .isInstanceOf(InvalidArgumentException.class);
+        .isInstanceOf(IllegalArgumentException.class);
   }
 
   // ------------------------------------------------------------------------------ ack modes
@@ -250,8 +249,12 @@ class ConsumerTest extends ConsumerFixture {
     await().until(() -> consumer.poll(0).isEmpty() && consumer.assignment().size() == 1);
     long start = System.nanoTime();
     for (int round = 0; round < 20; round++) {
-      try (Producer producer =
-          client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+      try (Producer<byte[], byte[]> producer =
+          client.producer(
+              ProducerConfig.builder()
+                  .linger(Duration.ofSeconds(60))
+                  .batchBytes(1 << 20)
+                  .build())) {
         for (int i = 0; i < 15; i++) {
           producer.send(to("one", 0, "v" + i));
         }

@@ -13,10 +13,8 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OnLost;
 import io.millrace.client.Records;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
 import io.millrace.client.errors.RecordsLostException;
@@ -31,9 +29,11 @@ import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -59,18 +59,19 @@ class ReaderTest {
   void start() {
     cluster = new FakeCluster(3);
     cluster.createTopic("t", 6);
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   @AfterEach
   void stop() {
-    client.close(0);
+    client.close(Duration.ZERO);
     cluster.close();
   }
 
   private void produce(int partition, int from, int count, int recordsPerBatch) {
-    try (Producer producer =
-        client.producer(new ProducerConfig().withLingerMillis(60_000).withBatchBytes(1 << 20))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder().linger(Duration.ofSeconds(60)).batchBytes(1 << 20).build())) {
       for (int i = from; i < from + count; i++) {
         producer.send(to("t", partition, "v" + i).withTimestamp(1_000 + i));
         if ((i - from + 1) % recordsPerBatch == 0) {
@@ -108,9 +109,7 @@ class ReaderTest {
   void readsInOrderWithOffsetsHeadersAndTimestamps() {
     List<Header> headers = List.of(new Header("h", bytes("x")));
     Records.get(
-        client
-            .producer(new ProducerConfig())
-            .send(new ProducerRecord("t", 0, bytes("k"), bytes("v"), headers, 77L)));
+        client.producer().send(new ProducerRecord<>("t", 0, bytes("k"), bytes("v"), headers, 77L)));
     ConsumerRecord<byte[], byte[]> record = read(reader(new ReaderConfig()), 1).get(0);
     assertThat(record.topic()).isEqualTo("t");
     assertThat(record.partition()).isZero();
@@ -130,7 +129,8 @@ class ReaderTest {
   @ParameterizedTest
   @EnumSource(Compression.class)
   void readsAllCodecs(Compression compression) {
-    try (Producer producer = client.producer(new ProducerConfig().withCompression(compression))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().compression(compression).build())) {
       for (int i = 0; i < 300; i++) {
         producer.send(to("t", 0, "v" + i));
       }
@@ -235,7 +235,8 @@ class ReaderTest {
 
   @Test
   void byteLimitBoundsWhatIsFetchedAhead() {
-    try (Producer producer = client.producer(new ProducerConfig().withBatchBytes(2_000))) {
+    try (Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().batchBytes(2_000).build())) {
       for (int i = 0; i < 100; i++) {
         producer.send(to("t", 0, "x".repeat(1_500)));
       }
@@ -286,7 +287,7 @@ class ReaderTest {
     int before = cluster.seen(ApiKind.LIST_OFFSETS).size();
     CompletableFuture<?> ends = CompletableFuture.supplyAsync(reader::endOffsets);
     await().until(() -> cluster.seen(ApiKind.LIST_OFFSETS).size() > before);
-    client.close(0);
+    client.close(Duration.ZERO);
     assertThat(Records.failure(ends).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
   }
 
@@ -338,7 +339,7 @@ class ReaderTest {
     reader.assign(List.of(t1));
     assertThat(reader.assignment()).containsExactly(t1);
     assertThatThrownBy(() -> reader.seek(T0, 0))
-        .isInstanceOf(InvalidArgumentException.class)
+        .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("t-0 is not assigned");
   }
 
@@ -407,7 +408,7 @@ class ReaderTest {
         (broker, kind, request) -> broker.id() == 1 ? new Fault.Silence(false) : Fault.NONE);
     reader.poll(300);
     cluster.moveLeader("t", 0, 2);
-    try (Producer producer = client.producer(new ProducerConfig())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(to("t", 0, "after"));
     }
     long start = System.nanoTime();

@@ -12,6 +12,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -165,17 +166,19 @@ class ProducerProperties {
     void send(int records) throws Exception {
       cluster.createTopic(topic, PARTITIONS);
       cluster.script((broker, kind, r) -> kind == ApiKind.PRODUCE ? fault() : Fault.NONE);
-      ClientConfig config = new ClientConfig(cluster.bootstrap()).withReconnectBackoffMillis(2);
+      ClientConfig config =
+          ClientConfig.builder(cluster.bootstrap()).reconnectBackoff(Duration.ofMillis(2)).build();
       try (MillraceClient client = MillraceClient.connect(config);
-          Producer producer =
+          Producer<byte[], byte[]> producer =
               client.producer(
-                  new ProducerConfig()
-                      .withLingerMillis(0)
-                      .withBatchBytes(256 + (recordsPerBatch - 1) * 140)
-                      .withRetryBackoffMillis(2)
-                      .withRetryBackoffMaxMillis(20)
-                      .withRequestTimeoutMillis(40)
-                      .withDeliveryTimeoutMillis(deliveryTimeoutMillis))) {
+                  ProducerConfig.builder()
+                      .linger(Duration.ZERO)
+                      .batchBytes(256 + (recordsPerBatch - 1) * 140)
+                      .retryBackoff(Duration.ofMillis(2))
+                      .retryBackoffMax(Duration.ofMillis(20))
+                      .requestTimeout(Duration.ofMillis(40))
+                      .deliveryTimeout(Duration.ofMillis(deliveryTimeoutMillis))
+                      .build())) {
         for (int i = 0; i < records; i++) {
           futures.add(
               producer.send(Records.to(topic, i % PARTITIONS, String.format("%04d", i) + FILLER)));

@@ -15,7 +15,6 @@ import io.millrace.client.Records;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.errors.BufferFullException;
 import io.millrace.client.errors.DeliveryTimeoutException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.fake.FakeCluster;
@@ -28,6 +27,7 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ProduceRequest;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -56,18 +56,18 @@ class ProducerTest {
   void start() {
     cluster = new FakeCluster(3);
     cluster.createTopic("t", 6);
-    client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
+    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
   @AfterEach
   void stop() {
-    client.close(0);
+    client.close(Duration.ZERO);
     cluster.close();
   }
 
   @Test
   void receiptNamesWhereTheRecordIs() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     assertThat(get(producer.send(to("t", 4, "a"))))
         .isEqualTo(new RecordMetadata("t", 4, 0, 1, FsyncPolicy.ALWAYS, false));
     assertThat(get(producer.send(to("t", 4, "b"))).offset()).isEqualTo(1);
@@ -76,7 +76,7 @@ class ProducerTest {
 
   @Test
   void keysGoWhereKafkaPutsThem() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     for (int i = 0; i < 50; i++) {
       String key = "key-" + i;
       RecordMetadata receipt = get(producer.send(keyed("t", key, "v")));
@@ -86,8 +86,9 @@ class ProducerTest {
 
   @Test
   void recordsWithoutKeyShareBatchesAndChangePartition() {
-    Producer producer =
-        client.producer(new ProducerConfig().withLingerMillis(10_000).withBatchBytes(1_000));
+    Producer<byte[], byte[]> producer =
+        client.producer(
+            ProducerConfig.builder().linger(Duration.ofSeconds(10)).batchBytes(1_000).build());
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = 0; i < 10_000; i++) {
       sent.add(producer.send(ProducerRecord.of("t", bytes("value-" + i))));
@@ -113,7 +114,8 @@ class ProducerTest {
     for (int p = 0; p < 5; p++) {
       cluster.moveLeader("t", p, 0);
     }
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
     get(producer.send(to("t", 5, "known now")));
     for (int i = 0; i < 10; i++) {
       assertThat(get(producer.send(ProducerRecord.of("t", bytes("v")))).partition()).isEqualTo(5);
@@ -122,9 +124,9 @@ class ProducerTest {
 
   @Test
   void keepsHeadersTimestampsAndNulls() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     List<Header> headers = List.of(new Header("a", bytes("1")), new Header("b", null));
-    get(producer.send(new ProducerRecord("t", 0, bytes("k"), null, headers, 1234L)));
+    get(producer.send(new ProducerRecord<>("t", 0, bytes("k"), null, headers, 1234L)));
     RecordView stored = cluster.records("t", 0).get(0);
     assertThat(stored.key()).isEqualTo(bytes("k"));
     assertThat(stored.value()).isNull();
@@ -135,7 +137,8 @@ class ProducerTest {
   @ParameterizedTest
   @EnumSource(Compression.class)
   void compresses(Compression compression) {
-    Producer producer = client.producer(new ProducerConfig().withCompression(compression));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().compression(compression).build());
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = 0; i < 500; i++) {
       sent.add(producer.send(to("t", 0, "the same text again and again " + i % 3)));
@@ -156,8 +159,9 @@ class ProducerTest {
 
   @Test
   void oneRequestCarriesTheBatchesForABroker() {
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(10_000));
-    get(client.producer(new ProducerConfig()).send(to("t", 0, "connects")));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofSeconds(10)).build());
+    get(client.producer().send(to("t", 0, "connects")));
     int before = cluster.seen(ApiKind.PRODUCE).size();
     for (int p = 0; p < 6; p++) {
       producer.send(to("t", p, "x"));
@@ -176,7 +180,8 @@ class ProducerTest {
   @Test
   void lingerEndsABatch() {
     // Far longer than it takes to send a hundred records, also on a busy machine.
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(1_000));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofSeconds(1)).build());
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = 0; i < 100; i++) {
       sent.add(producer.send(to("t", 0, "v" + i)));
@@ -187,7 +192,8 @@ class ProducerTest {
 
   @Test
   void manyThreadsKeepTheirOrderPerKey() throws Exception {
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(1));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofMillis(1)).build());
     List<Thread> threads = new ArrayList<>();
     for (int t = 0; t < 4; t++) {
       String key = "thread-" + t;
@@ -220,7 +226,7 @@ class ProducerTest {
 
   @Test
   void unknownTopicIsReportedByName() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     MillraceException failure = failure(producer.send(keyed("nosuch", "k", "v")));
     assertThat(failure).isInstanceOf(UnknownTopicException.class);
     assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
@@ -231,7 +237,7 @@ class ProducerTest {
 
   @Test
   void topicThatAppearsWhileItIsAskedForIsUsed() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<RecordMetadata> early = producer.send(to("late", 0, "early"));
     await().until(() -> cluster.seen(ApiKind.METADATA).size() > 2);
     cluster.createTopic("late", 1);
@@ -242,16 +248,16 @@ class ProducerTest {
 
   @Test
   void illegalTopicNameIsRefusedAtOnce() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<RecordMetadata> future = producer.send(keyed("no/slash", "k", "v"));
     assertThat(future).isCompletedExceptionally();
-    assertThat(failure(future)).isInstanceOf(InvalidArgumentException.class);
+    assertThat(failure(future)).isInstanceOf(IllegalArgumentException.class);
     assertThat(failure(future).getMessage()).contains("no/slash").contains("'/'");
   }
 
   @Test
   void missingPartsAreNamed() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     List<Header> holes = new ArrayList<>();
     holes.add(null);
     assertThat(failure(producer.send(keyed(null, "k", "v"))).getMessage()).contains("topic name");
@@ -261,7 +267,7 @@ class ProducerTest {
 
   @Test
   void partitionOutOfRangeNamesTheRange() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     for (int partition : new int[] {6, -1}) {
       MillraceException failure = failure(producer.send(to("t", partition, "v")));
       assertThat(failure.code()).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
@@ -272,7 +278,7 @@ class ProducerTest {
   @Test
   void oversizedRecordIsRefusedBeforeItIsSent() {
     cluster.createTopic("small", 1, 1_000);
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     get(producer.send(to("small", 0, "x".repeat(1_000))));
     MillraceException failure = failure(producer.send(to("small", 0, "x".repeat(1_100))));
     assertThat(failure).isInstanceOf(RecordTooLargeException.class);
@@ -286,25 +292,26 @@ class ProducerTest {
 
   @Test
   void badTimestampIsRefused() {
-    Producer producer = client.producer(new ProducerConfig());
-    ProducerRecord record = to("t", 0, "v");
+    Producer<byte[], byte[]> producer = client.producer();
+    ProducerRecord<byte[], byte[]> record = to("t", 0, "v");
     assertThat(failure(producer.send(record.withTimestamp(-5))))
-        .isInstanceOf(InvalidArgumentException.class);
+        .isInstanceOf(IllegalArgumentException.class);
     assertThat(
             failure(producer.send(record.withTimestamp(System.currentTimeMillis() + 90_000_000L))))
-        .isInstanceOf(InvalidArgumentException.class);
-    assertThatThrownBy(() -> producer.send(null)).isInstanceOf(InvalidArgumentException.class);
+        .isInstanceOf(IllegalArgumentException.class);
+    assertThatThrownBy(() -> producer.send(null)).isInstanceOf(IllegalArgumentException.class);
   }
 
   @Test
   void fullBufferFailsSendAndBlocksSendBlocking() throws Exception {
-    Producer producer =
+    Producer<byte[], byte[]> producer =
         client.producer(
-            new ProducerConfig()
-                .withBatchBytes(16 << 10)
-                .withBufferBytes(64 << 10)
-                .withRetryBackoffMaxMillis(50)
-                .withRequestTimeoutMillis(300));
+            ProducerConfig.builder()
+                .batchBytes(16 << 10)
+                .bufferBytes(64 << 10)
+                .retryBackoffMax(Duration.ofMillis(50))
+                .requestTimeout(Duration.ofMillis(300))
+                .build());
     get(producer.send(to("t", 1, "makes the topic known")));
     producer.flush();
     cluster.script((b, kind, r) -> silenceOf(kind));
@@ -322,11 +329,11 @@ class ProducerTest {
     assertThat(failure(refused).outcome()).isEqualTo(Outcome.NOT_DONE);
     // How full the last batches are depends on when lingering ended; the bound does not.
     assertThat(taken.size()).isBetween(15, 62);
-    assertThat(failure(producer.sendBlocking(to("t", 0, "x".repeat(1_000)), 50)))
+    assertThat(failure(producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofMillis(50))))
         .isInstanceOf(BufferFullException.class);
     cluster.script((b, kind, r) -> Fault.NONE);
     CompletableFuture<RecordMetadata> waited =
-        producer.sendBlocking(to("t", 0, "x".repeat(1_000)), 10_000);
+        producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofSeconds(10));
     assertThat(get(waited).offset()).isEqualTo(taken.size());
     taken.forEach(Records::get);
   }
@@ -337,8 +344,8 @@ class ProducerTest {
 
   @Test
   void memoryComesBack() {
-    Producer producer =
-        client.producer(new ProducerConfig().withBatchBytes(4 << 10).withBufferBytes(32 << 10));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().batchBytes(4 << 10).bufferBytes(32 << 10).build());
     // A record that waits for its topic is counted twice while it moves into a batch.
     get(producer.send(to("t", 0, "makes the topic known")));
     for (int round = 0; round < 50; round++) {
@@ -356,7 +363,8 @@ class ProducerTest {
   @Test
   void sendReturnsAtOnceWithoutBrokersAndFailsAsNotSent() {
     cluster.brokersDown();
-    Producer producer = client.producer(new ProducerConfig().withDeliveryTimeoutMillis(300));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(300)).build());
     long start = System.nanoTime();
     CompletableFuture<RecordMetadata> future = producer.send(keyed("t", "k", "v"));
     assertThat(System.nanoTime() - start).isLessThan(TimeUnit.MILLISECONDS.toNanos(200));
@@ -373,7 +381,7 @@ class ProducerTest {
   @Test
   void recordsWaitForBrokersToComeUp() {
     cluster.brokersDown();
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<RecordMetadata> future = producer.send(to("t", 1, "patient"));
     cluster.brokersUp();
     assertThat(get(future).offset()).isZero();
@@ -381,7 +389,8 @@ class ProducerTest {
 
   @Test
   void brokerThatGoesAwayAfterwardsIsNamedInTheFailure() {
-    Producer producer = client.producer(new ProducerConfig().withDeliveryTimeoutMillis(400));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(400)).build());
     get(producer.send(to("t", 0, "first")));
     cluster.brokersDown();
     MillraceException failure = failure(producer.send(to("t", 0, "second")));
@@ -393,7 +402,7 @@ class ProducerTest {
 
   @Test
   void callbackMaySendAndClose() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<RecordMetadata> chained =
         producer
             .send(to("t", 0, "one"))
@@ -406,7 +415,7 @@ class ProducerTest {
 
   @Test
   void callbackMayFlushAndCloseTheClient() {
-    Producer producer = client.producer(new ProducerConfig());
+    Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<Void> done =
         producer
             .send(to("t", 0, "one"))
@@ -422,7 +431,8 @@ class ProducerTest {
 
   @Test
   void callbacksRunOnOneThreadAndASlowOneDoesNotStopTheNetwork() throws Exception {
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(0));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
     get(producer.send(to("t", 0, "connects")));
     CountDownLatch release = new CountDownLatch(1);
     Set<String> threads = new HashSet<>();
@@ -448,7 +458,8 @@ class ProducerTest {
 
   @Test
   void flushWaitsForCallbacks() {
-    Producer producer = client.producer(new ProducerConfig().withLingerMillis(60_000));
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofSeconds(60)).build());
     List<String> seen = new ArrayList<>();
     for (int i = 0; i < 10; i++) {
       producer.send(to("t", i % 6, "v")).thenAccept(r -> seen.add("x"));

@@ -4,17 +4,19 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.errors.DeserializationException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.protocol.message.OffsetRange;
 import org.junit.jupiter.api.Test;
 
 class SerdeTest {
 
+  private static final Serde<OffsetRange> PROTOBUF =
+      Serdes.of(OffsetRange::toByteArray, OffsetRange::parseFrom);
+
   record Order(String goods, int count) {}
 
   @Test
   void textIsUtf8AndOtherBytesAreRefused() {
-    Serde<String> text = Serde.string();
+    Serde<String> text = Serdes.string();
     assertThat(text.deserialize(text.serialize("größer"))).isEqualTo("größer");
     assertThatThrownBy(() -> text.deserialize(new byte[] {(byte) 0xc3, 0x28}))
         .isInstanceOf(DeserializationException.class)
@@ -23,7 +25,7 @@ class SerdeTest {
 
   @Test
   void protobufMessages() {
-    Serde<OffsetRange> ranges = Serde.protobuf(OffsetRange.parser());
+    Serde<OffsetRange> ranges = PROTOBUF;
     OffsetRange range = OffsetRange.newBuilder().setFirst(3).setEnd(9).build();
     assertThat(ranges.deserialize(ranges.serialize(range))).isEqualTo(range);
     assertThatThrownBy(() -> ranges.deserialize(new byte[] {(byte) 0xff}))
@@ -39,17 +41,17 @@ class SerdeTest {
         .isInstanceOf(DeserializationException.class)
         .hasMessageContaining("Order");
     assertThatThrownBy(() -> JsonSerde.of(Object.class).serialize(new Object()))
-        .isInstanceOf(InvalidArgumentException.class);
+        .isInstanceOf(IllegalArgumentException.class);
   }
 
   @Test
   void nullIsNull() {
-    assertThat(Serde.bytes().serialize(null)).isNull();
-    assertThat(Serde.string().serialize(null)).isNull();
-    assertThat(Serde.string().deserialize(null)).isNull();
+    assertThat(Serdes.bytes().serialize(null)).isNull();
+    assertThat(Serdes.string().serialize(null)).isNull();
+    assertThat(Serdes.string().deserialize(null)).isNull();
     assertThat(JsonSerde.of(Order.class).deserialize(null)).isNull();
     assertThat(JsonSerde.of(Order.class).serialize(null)).isNull();
-    assertThat(Serde.protobuf(OffsetRange.parser()).deserialize(null)).isNull();
-    assertThat(Serde.protobuf(OffsetRange.parser()).serialize(null)).isNull();
+    assertThat(PROTOBUF.deserialize(null)).isNull();
+    assertThat(PROTOBUF.serialize(null)).isNull();
   }
 }

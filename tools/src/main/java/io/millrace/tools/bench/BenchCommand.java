@@ -1,12 +1,12 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.bench.failover.FailoverCommand;
 import io.millrace.tools.bench.partitions.PartitionsCommand;
 import io.millrace.tools.cli.Calls;
@@ -166,7 +166,7 @@ public final class BenchCommand {
                         topic, DEFAULT_PARTITIONS, brokers >= MOST_REPLICAS ? MOST_REPLICAS : 1),
                 connect.requestTimeout());
         topicSettings.requireSame(target);
-        try (Producer producer =
+        try (Producer<byte[], byte[]> producer =
             client.producer(producerOptions.config(connect.requestTimeout()))) {
           var bench =
               new ProduceBench(

@@ -19,7 +19,7 @@ final class ProduceBench {
   /** After a flush only callbacks are left to run. */
   private static final Duration CALLBACK_LIMIT = Duration.ofSeconds(10);
 
-  private final Producer producer;
+  private final Producer<byte[], byte[]> producer;
   private final String topic;
   private final long records;
   private final Values values;
@@ -31,7 +31,7 @@ final class ProduceBench {
   private volatile boolean stop;
 
   ProduceBench(
-      Producer producer,
+      Producer<byte[], byte[]> producer,
       String topic,
       long records,
       Values values,
@@ -70,7 +70,7 @@ final class ProduceBench {
     byte[] value = values.get(number);
     // No key: the producer fills a batch of one partition, then goes to the next.
     producer
-        .sendBlocking(ProducerRecord.of(topic, value), maxBlockMillis)
+        .sendBlocking(ProducerRecord.of(topic, value), Duration.ofMillis(maxBlockMillis))
         .whenComplete(
             (receipt, failure) -> {
               if (failure == null) {

@@ -84,21 +84,23 @@ public final class ConnectOptions {
   public static MillraceClient connect(List<String> addresses, Duration requestTimeout) {
     long millis = Math.max(1, Math.min(requestTimeout.toMillis(), MAX_TIMEOUT.toMillis()));
     return MillraceClient.connect(
-        new ClientConfig(addresses)
-            .withClientId("millrace-tools")
-            .withRequestTimeoutMillis((int) millis));
+        ClientConfig.builder(addresses)
+            .clientId("millrace-tools")
+            .requestTimeout(Duration.ofMillis((int) millis))
+            .build());
   }
 
   private void awaitConnected(MillraceClient client, Progress progress) {
     try {
-      client.awaitConnected(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS));
+      client.awaitConnected(
+          Duration.ofMillis(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS)));
     } catch (UnreachableException e) {
       long remaining = requestTimeout.toMillis() - NO_LISTENER_MILLIS;
       if (remaining <= 0 || e.reasons().values().stream().allMatch(ConnectOptions::hasNoListener)) {
         throw e;
       }
       progress.step("waiting for " + String.join(", ", e.reasons().keySet()));
-      client.awaitConnected(remaining);
+      client.awaitConnected(Duration.ofMillis(remaining));
     }
   }
 

@@ -2,7 +2,6 @@ package io.millrace.tools.cli;
 
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.datadir.DataDirectoryException;
-import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.io.IOException;
@@ -61,8 +60,7 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
         || error instanceof UncheckedIOException) {
       return report(error.getCause(), command);
     }
-    if (error instanceof UsageException
-        || (error instanceof MillraceException e && e.code() == ErrorCode.INVALID_ARGUMENT)) {
+    if (error instanceof UsageException || error instanceof IllegalArgumentException) {
       return usageError(error.getMessage(), command);
     }
     print(describe(error, command));

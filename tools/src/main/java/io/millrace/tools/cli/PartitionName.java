@@ -1,6 +1,6 @@
 package io.millrace.tools.cli;
 
-import io.millrace.client.TopicPartition;
+import io.millrace.common.TopicPartition;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;

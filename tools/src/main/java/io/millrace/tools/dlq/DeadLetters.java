@@ -1,7 +1,6 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.CommittedOffset;
@@ -10,6 +9,7 @@ import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;

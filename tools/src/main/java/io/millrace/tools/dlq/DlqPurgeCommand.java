@@ -1,7 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;

@@ -3,19 +3,19 @@ package io.millrace.tools.dlq;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.producer.StandardHeaders;
 import io.millrace.common.Header;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
@@ -92,7 +92,8 @@ final class Redrive {
   }
 
   Result run(Progress progress) throws InterruptedException {
-    try (Producer producer = client.producer(new ProducerConfig().withLingerMillis(0));
+    try (Producer<byte[], byte[]> producer =
+            client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
         Reader reader = client.reader(new ReaderConfig())) {
       watch = reader;
       watchFromNow();
@@ -106,7 +107,7 @@ final class Redrive {
             letter -> {
               marker.checkCanMark(letter);
               throttler.await();
-              ProducerRecord copy = copy(letter);
+              ProducerRecord<byte[], byte[]> copy = copy(letter);
               Calls.await(producer.send(copy), timeout);
               targets.add(copy.topic());
               FailureHeaders headers = FailureHeaders.of(letter);
@@ -159,7 +160,7 @@ final class Redrive {
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }
 
-  private ProducerRecord copy(ConsumerRecord<byte[], byte[]> letter) {
+  private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders before = FailureHeaders.of(letter);
     String target = target(letter);
     boolean toRetryTopic = before != null && !target.equals(before.originTopic());
@@ -170,7 +171,7 @@ final class Redrive {
                 : FailureHeaders.without(letter.headers()));
     headers.removeIf(h -> h.key().equals(RUN));
     headers.add(new Header(RUN, run.getBytes(UTF_8)));
-    ProducerRecord copy =
+    ProducerRecord<byte[], byte[]> copy =
         ProducerRecord.of(target, letter.key(), letter.value()).withHeaders(headers);
     return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());
   }
@@ -216,7 +217,7 @@ final class Redrive {
     long deadline = System.nanoTime() + waitMillis * 1_000_000;
     do {
       for (ConsumerRecord<byte[], byte[]> record : watch.poll(Math.min(waitMillis, 200))) {
-        if (run.equals(StandardHeaders.text(record.headers(), RUN))) {
+        if (run.equals(TextHeaders.text(record.headers(), RUN))) {
           returned++;
         }
       }

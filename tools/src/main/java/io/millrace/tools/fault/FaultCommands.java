@@ -1,6 +1,7 @@
 package io.millrace.tools.fault;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
@@ -48,10 +49,16 @@ public final class FaultCommands {
       var merged = new TreeMap<Integer, List<PeerFaults>>();
       for (int id : plan.brokers()) {
         cluster.broker(id).requireRunning();
-        merged.put(id, plan.addTo(Calls.await(client.admin().networkFaults(id), REQUEST_TIMEOUT)));
+        merged.put(
+            id,
+            plan.addTo(
+                Calls.await(
+                    ClusterOperations.of(client.admin()).networkFaults(id), REQUEST_TIMEOUT)));
       }
       for (int id : plan.brokers()) {
-        Calls.await(client.admin().setNetworkFaults(id, merged.get(id)), REQUEST_TIMEOUT);
+        Calls.await(
+            ClusterOperations.of(client.admin()).setNetworkFaults(id, merged.get(id)),
+            REQUEST_TIMEOUT);
         context
             .progress()
             .step("injected faults between broker %d and %s", id, Formats.brokers(plan.peers()));
@@ -175,7 +182,9 @@ public final class FaultCommands {
         for (int id : cluster.brokersIn(ProcessState.RUNNING, ProcessState.PAUSED)) {
           try {
             cluster.broker(id).requireRunning();
-            Calls.await(client.admin().setNetworkFaults(id, List.of()), REQUEST_TIMEOUT);
+            Calls.await(
+                ClusterOperations.of(client.admin()).setNetworkFaults(id, List.of()),
+                REQUEST_TIMEOUT);
             context.progress().step("removed all faults from broker " + id);
           } catch (MillraceException | CommandException e) {
             errors.add(e.getMessage());

@@ -1,13 +1,13 @@
 package io.millrace.tools.fault;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.BrokerWatch;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
@@ -149,7 +149,8 @@ public final class LoadCommand implements Callable<Integer> {
       Map<Integer, Long> starts)
       throws InterruptedException {
     ExecutorService threads = Executors.newFixedThreadPool(2);
-    try (Producer producer = client.producer(producerOptions.config(connect.requestTimeout()));
+    try (Producer<byte[], byte[]> producer =
+            client.producer(producerOptions.config(connect.requestTimeout()));
         Reader reader =
             client.reader(
                 new ReaderConfig()

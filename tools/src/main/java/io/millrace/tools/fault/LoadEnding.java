@@ -1,9 +1,9 @@
 package io.millrace.tools.fault;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Formats;
 import java.time.Duration;
 import java.util.HashMap;
@@ -39,7 +39,8 @@ final class LoadEnding {
   }
 
   /** Waits until every record has its answer; what has none by then is given up. */
-  void decide(Future<?> sending, Producer producer, Duration limit) throws InterruptedException {
+  void decide(Future<?> sending, Producer<byte[], byte[]> producer, Duration limit)
+      throws InterruptedException {
     report.phase("nothing more is sent; waiting for the last answers");
     if (await(sending, System.nanoTime() + limit.toNanos(), DECIDE_MILLIS)) {
       return;
@@ -48,7 +49,7 @@ final class LoadEnding {
       report.trouble("the sending did not end in " + Formats.millis(limit.toMillis()));
     }
     run.stillWaited();
-    producer.close(0);
+    producer.close(Duration.ZERO);
     await(sending, System.nanoTime() + CALLBACK_LIMIT.toNanos(), Long.MAX_VALUE);
   }
 

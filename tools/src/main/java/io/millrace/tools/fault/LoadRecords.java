@@ -30,7 +30,7 @@ public final class LoadRecords {
     this.prefix = run + ":";
   }
 
-  public ProducerRecord record(int key, long number) {
+  public ProducerRecord<byte[], byte[]> record(int key, long number) {
     return ProducerRecord.of(
         topic, (prefix + key).getBytes(StandardCharsets.US_ASCII), value(key, number));
   }

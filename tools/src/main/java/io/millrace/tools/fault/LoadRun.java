@@ -67,7 +67,7 @@ final class LoadRun {
   }
 
   /** Sends until {@link #stopSending}; returns when every record has its answer. */
-  void send(Producer producer, long maxBlockMillis) throws InterruptedException {
+  void send(Producer<byte[], byte[]> producer, long maxBlockMillis) throws InterruptedException {
     var pacer = new Throttler(rate);
     int key = 0;
     long sent = 0;
@@ -79,7 +79,7 @@ final class LoadRun {
             key,
             number,
             System.nanoTime(),
-            producer.sendBlocking(records.record(key, number), maxBlockMillis));
+            producer.sendBlocking(records.record(key, number), Duration.ofMillis(maxBlockMillis)));
         key = (key + 1) % keys;
         sent++;
       }

@@ -2,6 +2,9 @@ package io.millrace.tools.group;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.client.internal.admin.Conversions;
+import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
@@ -14,6 +17,7 @@ import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.dlq.DeadLetters;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -38,10 +42,14 @@ import picocli.CommandLine.Parameters;
 public final class GroupCommand {
 
   static String phase(GroupPhase phase) {
+    return phase(Conversions.state(phase));
+  }
+
+  static String phase(GroupAdmin.State phase) {
     return switch (phase) {
-      case PHASE_EMPTY -> "empty";
-      case PHASE_STABLE -> "stable";
-      case PHASE_HANDING_OVER -> "rebalancing";
+      case EMPTY -> "empty";
+      case STABLE -> "stable";
+      case REBALANCING -> "rebalancing";
       default -> "no members";
     };
   }
@@ -53,7 +61,7 @@ public final class GroupCommand {
   }
 
   /** Fails the command if a broker or partition did not respond. */
-  static void failIfIncomplete(GroupAdmin.Description description) {
+  static void failIfIncomplete(GroupDetails description) {
     List<String> missing = new ArrayList<>(description.brokerErrors());
     description.partitions().stream()
         .filter(OffsetFetchResult::hasError)
@@ -100,12 +108,12 @@ public final class GroupCommand {
         }
         rows.add(
             group.name(),
-            phase(group.phase()),
+            phase(group.state()),
             group.members(),
             group.partitions(),
             group.lagRecords(),
-            group.lagMillis(),
-            group.retentionLeftMillis() < 0 ? null : group.retentionLeftMillis());
+            group.lagTime().toMillis(),
+            group.retentionLeft().map(Duration::toMillis).orElse(null));
       }
       context.output().rows(rows);
       failIfIncomplete(listing.brokerErrors());
@@ -130,10 +138,12 @@ public final class GroupCommand {
 
     @Override
     public Integer call() throws InterruptedException {
-      GroupAdmin.Description description;
+      GroupDetails description;
       try (MillraceClient client = connect.connect(context)) {
         description =
-            Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
+            Calls.await(
+                ClusterOperations.of(client.admin()).describeGroup(group),
+                connect.requestTimeout());
       }
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("group", group);
@@ -262,8 +272,10 @@ public final class GroupCommand {
       try (MillraceClient client = connect.connect(context)) {
         GroupAdmin groups = client.admin().groups();
         // Describing the group first rejects a misspelled name.
-        GroupAdmin.Description description =
-            Calls.await(groups.describe(group), connect.requestTimeout());
+        GroupDetails description =
+            Calls.await(
+                ClusterOperations.of(client.admin()).describeGroup(group),
+                connect.requestTimeout());
         int members =
             description.membership() == null ? 0 : description.membership().getMembersCount();
         int partitions = Calls.await(groups.delete(group, force), connect.requestTimeout());

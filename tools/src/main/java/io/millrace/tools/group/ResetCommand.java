@@ -1,11 +1,11 @@
 package io.millrace.tools.group;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;

@@ -1,12 +1,13 @@
 package io.millrace.tools.group;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
-import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.client.internal.admin.GroupDetails;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
@@ -50,8 +51,9 @@ final class WhyCommand implements Callable<Integer> {
   @Override
   public Integer call() throws InterruptedException {
     try (MillraceClient client = connect.connect(context)) {
-      GroupAdmin.Description description =
-          Calls.await(client.admin().groups().describe(group), connect.requestTimeout());
+      GroupDetails description =
+          Calls.await(
+              ClusterOperations.of(client.admin()).describeGroup(group), connect.requestTimeout());
       var rows = new Rows(List.of("topic", "partition", "lagRecords", "reason"));
       for (OffsetFetchResult each : description.partitions()) {
         rows.add(
@@ -88,7 +90,7 @@ final class WhyCommand implements Callable<Integer> {
   }
 
   private List<String> reasons(
-      MillraceClient client, GroupAdmin.Description description, OffsetFetchResult each) {
+      MillraceClient client, GroupDetails description, OffsetFetchResult each) {
     List<String> reasons = new ArrayList<>();
     if (each.hasError()) {
       reasons.add(each.getError().getText());

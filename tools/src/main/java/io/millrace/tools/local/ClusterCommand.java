@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.Calls;
@@ -147,7 +148,9 @@ public final class ClusterCommand {
     if (registration.isPresent()) {
       try (MillraceClient client = cluster.connect(timeout.value)) {
         Calls.await(
-            client.admin().decommission(id, DecommissionAction.DECOMMISSION_FORGET), timeout.value);
+            ClusterOperations.of(client.admin())
+                .decommission(id, DecommissionAction.DECOMMISSION_FORGET),
+            timeout.value);
       }
     }
     Path archive = cluster.remove(id);

@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
@@ -80,8 +81,10 @@ final class ClusterProbe {
     var metadataCalls = new HashMap<Integer, Future<MetadataResponse>>();
     for (ClusterView.Broker broker : brokers) {
       if (broker.state() == ProcessState.RUNNING) {
-        statusCalls.put(broker.id(), client.admin().brokerStatus(broker.id()));
-        metadataCalls.put(broker.id(), client.admin().brokerMetadata(broker.id()));
+        statusCalls.put(
+            broker.id(), ClusterOperations.of(client.admin()).brokerStatus(broker.id()));
+        metadataCalls.put(
+            broker.id(), ClusterOperations.of(client.admin()).brokerMetadata(broker.id()));
       }
     }
     var errors = new HashMap<Integer, String>();

@@ -1,8 +1,8 @@
 package io.millrace.tools.log;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;

@@ -2,6 +2,7 @@ package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.Calls;
@@ -56,11 +57,12 @@ public final class DecommissionCommand implements Callable<Integer> {
       Admin admin = client.admin();
       if (cancel || forget) {
         Calls.await(
-            admin.decommission(
-                broker,
-                cancel
-                    ? DecommissionAction.DECOMMISSION_CANCEL
-                    : DecommissionAction.DECOMMISSION_FORGET),
+            ClusterOperations.of(admin)
+                .decommission(
+                    broker,
+                    cancel
+                        ? DecommissionAction.DECOMMISSION_CANCEL
+                        : DecommissionAction.DECOMMISSION_FORGET),
             connect.requestTimeout());
         context
             .progress()
@@ -71,7 +73,7 @@ public final class DecommissionCommand implements Callable<Integer> {
         return ExitCodes.OK;
       }
       Calls.await(
-          admin.decommission(broker, DecommissionAction.DECOMMISSION_BEGIN),
+          ClusterOperations.of(admin).decommission(broker, DecommissionAction.DECOMMISSION_BEGIN),
           connect.requestTimeout());
       if (wait.await(() -> remaining(admin), context.progress())) {
         context

@@ -3,6 +3,7 @@ package io.millrace.tools.partition;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
@@ -188,13 +189,14 @@ final class PartitionSalvageCommand implements Callable<Integer> {
             each ->
                 requests.put(
                     each.broker(),
-                    admin.salvage(
-                        each.broker(),
-                        PartitionSalvageRequest.newBuilder()
-                            .setGroup(group)
-                            .setExecute(lossFrom != null)
-                            .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
-                            .build())));
+                    ClusterOperations.of(admin)
+                        .salvage(
+                            each.broker(),
+                            PartitionSalvageRequest.newBuilder()
+                                .setGroup(group)
+                                .setExecute(lossFrom != null)
+                                .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
+                                .build())));
     var responses = new TreeMap<Integer, PartitionSalvageResponse>();
     for (var each : requests.entrySet()) {
       try {

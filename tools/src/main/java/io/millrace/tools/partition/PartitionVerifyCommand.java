@@ -4,6 +4,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.EntriesDigest;
@@ -111,7 +112,10 @@ final class PartitionVerifyCommand implements Callable<Integer> {
   private Map<Integer, BrokerStatusResponse> statuses(Admin admin) throws InterruptedException {
     ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
     var byBroker = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    cluster.brokers().forEach(each -> byBroker.put(each.id(), admin.brokerStatus(each.id())));
+    cluster
+        .brokers()
+        .forEach(
+            each -> byBroker.put(each.id(), ClusterOperations.of(admin).brokerStatus(each.id())));
     var statuses = new TreeMap<Integer, BrokerStatusResponse>();
     for (var each : byBroker.entrySet()) {
       try {
@@ -224,14 +228,15 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     while (at < next) {
       PartitionDigestsResponse response =
           Calls.await(
-              admin.digests(
-                  broker,
-                  PartitionDigestsRequest.newBuilder()
-                      .setGroup(group)
-                      .setFromIndex(at)
-                      .setNextIndex(next)
-                      .setEntriesEach(each)
-                      .build()),
+              ClusterOperations.of(admin)
+                  .digests(
+                      broker,
+                      PartitionDigestsRequest.newBuilder()
+                          .setGroup(group)
+                          .setFromIndex(at)
+                          .setNextIndex(next)
+                          .setEntriesEach(each)
+                          .build()),
               DIGEST_TIMEOUT);
       all.addAll(response.getDigestsList());
       if (response.getNextIndex() <= at) {

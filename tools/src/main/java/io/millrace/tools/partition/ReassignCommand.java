@@ -1,10 +1,11 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.tools.cli.Calls;
@@ -117,10 +118,12 @@ final class ReassignCommand implements Callable<Integer> {
         return ExitCodes.OK;
       }
       List<PartitionMove> plan =
-          task.rebalance ? Calls.await(admin.planReassignment(topics), request()) : explicit(admin);
+          task.rebalance
+              ? Calls.await(ClusterOperations.of(admin).planReassignment(topics), request())
+              : explicit(admin);
       print(plan);
       if (apply && !plan.isEmpty()) {
-        Calls.await(admin.reassign(plan), request());
+        Calls.await(ClusterOperations.of(admin).reassign(plan), request());
         if (wait.await(() -> remaining(admin, plan), context.progress())) {
           requireDone(plan, Reassignments.metadata(admin, request()));
           context.progress().step("reassignment complete");
@@ -247,10 +250,11 @@ final class ReassignCommand implements Callable<Integer> {
       return;
     }
     Calls.await(
-        admin.cancelReassignment(
-            changing.stream()
-                .map(each -> new TopicPartition(each.topic(), each.partition()))
-                .toList()),
+        ClusterOperations.of(admin)
+            .cancelReassignment(
+                changing.stream()
+                    .map(each -> new TopicPartition(each.topic(), each.partition()))
+                    .toList()),
         request());
     context
         .progress()

@@ -1,6 +1,7 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.admin.Admin;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
@@ -29,7 +30,7 @@ final class Reassignments {
   /** Fetches current metadata from any reachable broker. */
   static MetadataResponse metadata(Admin admin, Duration timeout) throws InterruptedException {
     int broker = Calls.await(admin.describeCluster(), timeout).respondingBroker();
-    return Calls.await(admin.brokerMetadata(broker), timeout);
+    return Calls.await(ClusterOperations.of(admin).brokerMetadata(broker), timeout);
   }
 
   static List<Partition> partitions(MetadataResponse metadata) {
@@ -96,7 +97,7 @@ final class Reassignments {
     Map<String, String> texts = new HashMap<>();
     BrokerStatusResponse status;
     try {
-      status = Calls.await(admin.brokerStatus(broker), timeout);
+      status = Calls.await(ClusterOperations.of(admin).brokerStatus(broker), timeout);
     } catch (MillraceException e) {
       return Map.of(); // The leader just failed; its partitions are shown as pending.
     }

@@ -1,10 +1,11 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.HeldReplica;
 import io.millrace.protocol.message.MetadataResponse;
@@ -160,7 +161,7 @@ final class RecoverCommand implements Callable<Integer> {
   private void seen(Admin admin, int brokerId) throws InterruptedException {
     List<Group> groups = new ArrayList<>();
     if (subject.all) {
-      Calls.await(admin.brokerMetadata(brokerId), connect.requestTimeout())
+      Calls.await(ClusterOperations.of(admin).brokerMetadata(brokerId), connect.requestTimeout())
           .getLossesList()
           .forEach(loss -> groups.add(new Group(loss.getTopic(), loss.getPartition())));
     } else {
@@ -168,13 +169,14 @@ final class RecoverCommand implements Callable<Integer> {
     }
     for (Group group : groups) {
       Calls.await(
-          admin.recoverGroup(
-              brokerId,
-              RecoverGroupRequest.newBuilder()
-                  .setTopic(group.topic())
-                  .setPartition(group.partition())
-                  .setSeen(true)
-                  .build()),
+          ClusterOperations.of(admin)
+              .recoverGroup(
+                  brokerId,
+                  RecoverGroupRequest.newBuilder()
+                      .setTopic(group.topic())
+                      .setPartition(group.partition())
+                      .setSeen(true)
+                      .build()),
           connect.requestTimeout());
     }
   }
@@ -182,14 +184,15 @@ final class RecoverCommand implements Callable<Integer> {
   private RecoverGroupResponse request(Admin admin, int brokerId, Group group, String name)
       throws InterruptedException {
     return Calls.await(
-        admin.recoverGroup(
-            brokerId,
-            RecoverGroupRequest.newBuilder()
-                .setTopic(group.topic())
-                .setPartition(group.partition())
-                .setClusterId(name)
-                .addAllLost(lost)
-                .build()),
+        ClusterOperations.of(admin)
+            .recoverGroup(
+                brokerId,
+                RecoverGroupRequest.newBuilder()
+                    .setTopic(group.topic())
+                    .setPartition(group.partition())
+                    .setClusterId(name)
+                    .addAllLost(lost)
+                    .build()),
         connect.requestTimeout());
   }
 
@@ -202,7 +205,8 @@ final class RecoverCommand implements Callable<Integer> {
       return List.of(new Group(named.topic(), named.partition()));
     }
     return withoutLeader(
-        Calls.await(admin.brokerMetadata(brokerId), connect.requestTimeout()), lost);
+        Calls.await(ClusterOperations.of(admin).brokerMetadata(brokerId), connect.requestTimeout()),
+        lost);
   }
 
   /** Metadata can still name a dead leader, so an unreachable leader counts as none. */

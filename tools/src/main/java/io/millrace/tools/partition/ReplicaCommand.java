@@ -1,7 +1,8 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
@@ -49,7 +50,9 @@ public final class ReplicaCommand {
     public Integer call() throws InterruptedException {
       TopicPartition named = PartitionName.parse(partition);
       try (MillraceClient client = connect.connect(context)) {
-        Calls.await(client.admin().rebuildReplica(named, broker), connect.requestTimeout());
+        Calls.await(
+            ClusterOperations.of(client.admin()).rebuildReplica(named, broker),
+            connect.requestTimeout());
       }
       context
           .progress()

@@ -1,14 +1,13 @@
 package io.millrace.tools.quickstart;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
@@ -165,7 +164,7 @@ public final class QuickstartCommand implements Callable<Integer> {
   private int send(MillraceClient client, LocalCluster cluster, TopicDescription topic, Path text)
       throws IOException, InterruptedException {
     ExecutorService thread = Executors.newSingleThreadExecutor();
-    try (Producer producer = client.producer(new ProducerConfig());
+    try (Producer<byte[], byte[]> producer = client.producer();
         InputStream in = Files.newInputStream(text)) {
       var run =
           new ProduceRun(

@@ -1,11 +1,11 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.BrokerWatch;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;

@@ -1,8 +1,8 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;

@@ -98,7 +98,7 @@ public final class ProduceCommand implements Callable<Integer> {
     requireReadable();
     try (MillraceClient client = connect.connect(context)) {
       requirePartition(client, target, connect.requestTimeout());
-      try (Producer producer = client.producer(config)) {
+      try (Producer<byte[], byte[]> producer = client.producer(config)) {
         if (file == null && context.terminal().inIsTerminal()) {
           context.progress().step("each line is a record; end with Ctrl-D");
         }

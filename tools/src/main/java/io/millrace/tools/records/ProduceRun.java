@@ -34,7 +34,7 @@ public final class ProduceRun {
 
   private static final Duration FLUSH_POLL = Duration.ofMillis(100);
 
-  private final Producer producer;
+  private final Producer<byte[], byte[]> producer;
   private final Target target;
   private final KeyedLine.Parser parser;
   private final Throttler pacer;
@@ -48,7 +48,7 @@ public final class ProduceRun {
   private final long startNanos = System.nanoTime();
 
   public ProduceRun(
-      Producer producer,
+      Producer<byte[], byte[]> producer,
       Target target,
       KeyedLine.Parser parser,
       double recordsPerSecond,
@@ -57,7 +57,7 @@ public final class ProduceRun {
   }
 
   ProduceRun(
-      Producer producer,
+      Producer<byte[], byte[]> producer,
       Target target,
       KeyedLine.Parser parser,
       double recordsPerSecond,
@@ -124,9 +124,9 @@ public final class ProduceRun {
   private void send(KeyedLine line, long lineNumber) throws InterruptedException {
     pacer.await();
     var record =
-        new ProducerRecord(
+        new ProducerRecord<>(
             target.topic(), target.partition(), line.key(), line.value(), target.headers(), null);
-    var receipt = producer.sendBlocking(record, maxBlockMillis);
+    var receipt = producer.sendBlocking(record, Duration.ofMillis(maxBlockMillis));
     sent++;
     bytes += line.value().length + (line.key() == null ? 0 : line.key().length);
     receipt.whenComplete(

@@ -51,13 +51,14 @@ public final class ProducerOptions {
 
   public ProducerConfig config(Duration requestTimeout) {
     requireSense();
-    return new ProducerConfig()
-        .withLingerMillis(Math.toIntExact(linger.toMillis()))
-        .withBatchBytes(Math.toIntExact(batchBytes))
-        .withCompression(compression)
-        .withBufferBytes(bufferBytes)
-        .withDeliveryTimeoutMillis(Math.toIntExact(deliveryTimeout.toMillis()))
-        .withRequestTimeoutMillis(Math.toIntExact(requestTimeout.toMillis()));
+    return ProducerConfig.builder()
+        .linger(linger)
+        .batchBytes(Math.toIntExact(batchBytes))
+        .compression(compression)
+        .bufferBytes(bufferBytes)
+        .deliveryTimeout(deliveryTimeout)
+        .requestTimeout(requestTimeout)
+        .build();
   }
 
   /** Refuses what can not be meant, before anybody is asked. */
@@ -80,7 +81,7 @@ public final class ProducerOptions {
         "--delivery-timeout",
         deliveryTimeout,
         Duration.ofMillis(1),
-        Duration.ofMillis(ProducerConfig.MAX_DELIVERY_TIMEOUT_MILLIS));
+        ProducerConfig.MAX_DELIVERY_TIMEOUT);
   }
 
   public Duration deliveryTimeout() {

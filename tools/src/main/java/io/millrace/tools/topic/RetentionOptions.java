@@ -4,6 +4,7 @@ import io.millrace.client.admin.TopicChange;
 import io.millrace.tools.cli.Quantities;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 
@@ -84,8 +85,12 @@ final class RetentionOptions {
   }
 
   TopicChange change() {
-    return new TopicChange(
-        retentionMillis(), retentionBytes, segmentBytes, segmentMillis(), maxPartitionBytes);
+    TopicChange.Builder change =
+        TopicChange.builder().retention(retentionTime).segmentAge(segmentTime);
+    Optional.ofNullable(retentionBytes).ifPresent(change::retentionBytes);
+    Optional.ofNullable(segmentBytes).ifPresent(change::segmentBytes);
+    Optional.ofNullable(maxPartitionBytes).ifPresent(change::maxPartitionBytes);
+    return change.build();
   }
 
   private static Long millisOf(Duration time) {

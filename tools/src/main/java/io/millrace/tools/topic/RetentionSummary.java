@@ -13,12 +13,12 @@ final class RetentionSummary {
 
   static String of(TopicDescription topic) {
     String age =
-        topic.retentionMillis() == 0
+        topic.retention().toMillis() == 0
             ? ""
             : "go when they are older than "
-                + Formats.millis(topic.retentionMillis())
+                + Formats.millis(topic.retention().toMillis())
                 + ", at most "
-                + Formats.millis(topic.segmentMillis() + SLACK_MILLIS)
+                + Formats.millis(topic.segmentAge().toMillis() + SLACK_MILLIS)
                 + " later";
     String size =
         topic.retentionBytes() == 0

@@ -3,6 +3,7 @@ package io.millrace.tools.topic;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaRole;
@@ -95,7 +96,9 @@ final class SizesCommand implements Callable<Integer> {
     var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
     ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
     for (ClusterDescription.Broker broker : cluster.brokers()) {
-      responses.put(broker.id(), admin.brokerStatus(broker.id(), segments ? topic : ""));
+      responses.put(
+          broker.id(),
+          ClusterOperations.of(admin).brokerStatus(broker.id(), segments ? topic : ""));
     }
     var held = new ArrayList<BrokerReplica>();
     for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :

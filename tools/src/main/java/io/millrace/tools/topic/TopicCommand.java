@@ -166,12 +166,12 @@ public final class TopicCommand {
     fields.put("id", topic.id().toString());
     fields.put("replicas", topic.replicas());
     fields.put("fsync", Formats.of(topic.fsync()));
-    fields.put("fsyncIntervalMillis", topic.fsyncIntervalMillis());
+    fields.put("fsyncIntervalMillis", topic.fsyncInterval().toMillis());
     fields.put("segmentBytes", topic.segmentBytes());
     fields.put("maxRecordBytes", topic.maxRecordBytes());
-    fields.put("retentionMillis", orNull(topic.retentionMillis()));
+    fields.put("retentionMillis", orNull(topic.retention().toMillis()));
     fields.put("retentionBytes", orNull(topic.retentionBytes()));
-    fields.put("segmentMillis", orNull(topic.segmentMillis()));
+    fields.put("segmentMillis", orNull(topic.segmentAge().toMillis()));
     fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
     fields.put("promise", topic.durability());
     fields.put("records", RetentionSummary.of(topic));

@@ -103,18 +103,18 @@ public final class TopicSettingsOptions {
   /** With these counts where the user gave none. */
   public TopicSpec spec(String topic, int defaultPartitions, int defaultReplicas) {
     validate();
-    return new TopicSpec(
-        topic,
-        partitions == null ? defaultPartitions : partitions,
-        replicas == null ? defaultReplicas : replicas,
-        fsync == null ? null : fsync.policy,
-        fsyncInterval == null ? 0 : asInt(fsyncInterval.toMillis()),
-        orDefault(retention.segmentBytes()),
-        maxRecordBytes == null ? 0 : asInt(maxRecordBytes),
-        orDefault(retention.retentionMillis()),
-        orDefault(retention.retentionBytes()),
-        orDefault(retention.segmentMillis()),
-        orDefault(retention.maxPartitionBytes()));
+    return TopicSpec.builder(topic)
+        .partitions(partitions == null ? defaultPartitions : partitions)
+        .replicas(replicas == null ? defaultReplicas : replicas)
+        .fsync(fsync == null ? null : fsync.policy)
+        .fsyncInterval(fsyncInterval == null ? Duration.ZERO : fsyncInterval)
+        .segmentBytes(orDefault(retention.segmentBytes()))
+        .maxRecordBytes(maxRecordBytes == null ? 0 : asInt(maxRecordBytes))
+        .retention(Duration.ofMillis(orDefault(retention.retentionMillis())))
+        .retentionBytes(orDefault(retention.retentionBytes()))
+        .segmentAge(Duration.ofMillis(orDefault(retention.segmentMillis())))
+        .maxPartitionBytes(orDefault(retention.maxPartitionBytes()))
+        .build();
   }
 
   /**
@@ -128,12 +128,12 @@ public final class TopicSettingsOptions {
         "--fsync",
         fsync == null ? null : Formats.of(fsync.policy),
         Formats.of(topic.fsync()));
-    require(topic, "--fsync-interval", millisOf(fsyncInterval), (long) topic.fsyncIntervalMillis());
+    require(topic, "--fsync-interval", millisOf(fsyncInterval), topic.fsyncInterval().toMillis());
     require(topic, "--segment-bytes", retention.segmentBytes(), topic.segmentBytes());
     require(topic, "--max-record-bytes", maxRecordBytes, (long) topic.maxRecordBytes());
-    require(topic, "--retention-time", retention.retentionMillis(), topic.retentionMillis());
+    require(topic, "--retention-time", retention.retentionMillis(), topic.retention().toMillis());
     require(topic, "--retention-bytes", retention.retentionBytes(), topic.retentionBytes());
-    require(topic, "--segment-time", retention.segmentMillis(), topic.segmentMillis());
+    require(topic, "--segment-time", retention.segmentMillis(), topic.segmentAge().toMillis());
     require(
         topic, "--max-partition-bytes", retention.maxPartitionBytes(), topic.maxPartitionBytes());
   }

@@ -2,7 +2,6 @@ package io.millrace.tools.where;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.CommittedOffset;
@@ -14,6 +13,7 @@ import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.produce.Murmur2;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.dlq.DeadLetters;

@@ -1,6 +1,6 @@
 package io.millrace.tools.where;
 
-import io.millrace.client.TopicPartition;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.UsageException;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;

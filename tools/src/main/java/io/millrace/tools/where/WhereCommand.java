@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
@@ -13,8 +12,10 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
@@ -118,7 +119,7 @@ public final class WhereCommand implements Callable<Integer> {
     // Read first: what groups have done by then can only be more.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
     List<OffsetFetchResult> groups =
-        Calls.await(admin.groups().at(tp), timeout).stream()
+        Calls.await(ClusterOperations.of(admin).groupsAt(tp), timeout).stream()
             .filter(each -> onlyGroup == null || each.getGroup().equals(onlyGroup))
             .toList();
     CopySearch.Result found = search(client, location, read, groups);
@@ -193,7 +194,8 @@ public final class WhereCommand implements Callable<Integer> {
       GroupDescribeResponse description = null;
       try {
         description =
-            Calls.await(admin.groups().describe(group), connect.requestTimeout()).membership();
+            Calls.await(ClusterOperations.of(admin).describeGroup(group), connect.requestTimeout())
+                .membership();
       } catch (MillraceException e) {
         if (e.code() != ErrorCode.UNKNOWN_GROUP) {
           // The partition's leader has answered: what it said is worth showing.

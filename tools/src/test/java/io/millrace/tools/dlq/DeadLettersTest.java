@@ -3,9 +3,9 @@ package io.millrace.tools.dlq;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.CommandException;
 import java.util.List;
 import org.junit.jupiter.api.Test;

@@ -30,7 +30,7 @@ class LoadRecordsTest {
   @ValueSource(ints = {1, 10, 100, 5_000})
   void aRecordComesBackAsItself(int size) {
     var sized = new LoadRecords("run1", TOPIC, size);
-    ProducerRecord sent = sized.record(7, 0);
+    ProducerRecord<byte[], byte[]> sent = sized.record(7, 0);
 
     sized.verify(received(sent.key(), sent.value()), verifier);
 
@@ -41,7 +41,7 @@ class LoadRecordsTest {
 
   @Test
   void eachFlippedByteIsSeen() {
-    ProducerRecord sent = records.record(7, 0);
+    ProducerRecord<byte[], byte[]> sent = records.record(7, 0);
     for (int i = 0; i < sent.value().length; i++) {
       var fresh = new LoadVerifier(20);
       fresh.startsAt(0, 0);

@@ -19,6 +19,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
@@ -59,12 +60,21 @@ class LiveLogIT {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(options)) {
       var stopping = new AtomicBoolean();
       var acked = new AtomicLong();
-      try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-          Producer producer =
-              client.producer(new ProducerConfig().withLingerMillis(1).withBatchBytes(16 * 1024))) {
+      try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+          Producer<byte[], byte[]> producer =
+              client.producer(
+                  ProducerConfig.builder()
+                      .linger(Duration.ofMillis(1))
+                      .batchBytes(16 * 1024)
+                      .build())) {
         client
             .admin()
-            .createTopic(TopicSpec.of(TOPIC, PARTITIONS, 3).withSegmentBytes(256 * 1024))
+            .createTopic(
+                TopicSpec.builder(TOPIC)
+                    .partitions(PARTITIONS)
+                    .replicas(3)
+                    .segmentBytes(256 * 1024)
+                    .build())
             .get(30, TimeUnit.SECONDS);
         Thread sender = new Thread(() -> send(producer, stopping, acked), "sender");
         sender.start();
@@ -104,13 +114,16 @@ class LiveLogIT {
     }
   }
 
-  private static void send(Producer producer, AtomicBoolean stopping, AtomicLong acked) {
+  private static void send(
+      Producer<byte[], byte[]> producer, AtomicBoolean stopping, AtomicLong acked) {
     long number = 0;
     while (!stopping.get()) {
       byte[] value = ("value " + number + " ".repeat((int) (number * 37 % 500))).getBytes();
       try {
         producer
-            .sendBlocking(ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value), 10_000)
+            .sendBlocking(
+                ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value),
+                Duration.ofSeconds(10))
             .whenComplete((receipt, failure) -> acked.addAndGet(failure == null ? 1 : 0));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();

@@ -135,12 +135,14 @@ class PartitionSalvageIT {
   private List<RecordMetadata> produce(int count, boolean create) throws Exception {
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     List<RecordMetadata> receipts = new ArrayList<>();
-    try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-        Producer producer = client.producer(new ProducerConfig().withBatchBytes(3000))) {
+    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+        Producer<byte[], byte[]> producer =
+            client.producer(ProducerConfig.builder().batchBytes(3000).build())) {
       if (create) {
         client
             .admin()
-            .createTopic(TopicSpec.of("t", 1, 3).withSegmentBytes(64 * 1024))
+            .createTopic(
+                TopicSpec.builder("t").partitions(1).replicas(3).segmentBytes(64 * 1024).build())
             .get(30, TimeUnit.SECONDS);
       }
       for (int i = 0; i < count; i++) {

@@ -37,8 +37,9 @@ class PartitionVerifyIT {
   void comparesEveryEntry() throws Exception {
     try (EmbeddedCluster cluster =
         EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withDirectory(directory))) {
-      try (MillraceClient client = MillraceClient.connect(new ClientConfig(cluster.bootstrap()));
-          Producer producer = client.producer(new ProducerConfig().withBatchBytes(1000))) {
+      try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+          Producer<byte[], byte[]> producer =
+              client.producer(ProducerConfig.builder().batchBytes(1000).build())) {
         client.admin().createTopic(TopicSpec.of("t", 1, 3)).get(30, TimeUnit.SECONDS);
         for (int i = 0; i < RECORDS; i++) {
           byte[] value = ("value " + i).getBytes(StandardCharsets.UTF_8);

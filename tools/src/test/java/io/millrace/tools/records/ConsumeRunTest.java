@@ -3,9 +3,9 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;

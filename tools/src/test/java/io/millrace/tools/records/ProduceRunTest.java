@@ -36,8 +36,8 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(30)
 class ProduceRunTest {
   /** Keeps what it is given; answers on flush, as lingering batches do. */
-  private static final class FakeProducer implements Producer {
-    final List<ProducerRecord> records = new ArrayList<>();
+  private static final class FakeProducer implements Producer<byte[], byte[]> {
+    final List<ProducerRecord<byte[], byte[]>> records = new ArrayList<>();
     final List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
     int failFrom = Integer.MAX_VALUE;
     boolean failAtOnce;
@@ -45,13 +45,13 @@ class ProduceRunTest {
     CountDownLatch flushWaits = new CountDownLatch(0);
 
     @Override
-    public CompletableFuture<RecordMetadata> send(ProducerRecord record) {
+    public CompletableFuture<RecordMetadata> send(ProducerRecord<byte[], byte[]> record) {
       throw new AssertionError("a full buffer must make the reading wait, not fail");
     }
 
     @Override
     public CompletableFuture<RecordMetadata> sendBlocking(
-        ProducerRecord record, long maxBlockMillis) {
+        ProducerRecord<byte[], byte[]> record, Duration maxBlock) {
       records.add(record);
       var receipt = new CompletableFuture<RecordMetadata>();
       receipts.add(receipt);
@@ -97,7 +97,7 @@ class ProduceRunTest {
     }
 
     @Override
-    public void close(long timeoutMillis) {
+    public void close(Duration timeout) {
       flush();
     }
   }

@@ -2,555 +2,388 @@ package io.millrace.client.internal.admin;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.GroupAdmin;
-import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
+import io.millrace.protocol.message.CommitResponse;
+import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupDescribeRequest;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResponse;
+import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupListRequest;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
-import io.millrace.protocol.message.GroupPhase;
 import io.millrace.protocol.message.GroupResetRequest;
+import io.millrace.protocol.message.GroupResetResponse;
+import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.RequestContext;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
-import java.util.function.LongFunction;
-import java.util.function.Supplier;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Asks the coordinator for members, the leaders of partitions for offsets, and puts both together.
- * What can be mended by time or by another leader is tried again until the request timeout.
- *
- * <p>Threads: any; nothing blocks.
+ * Implements {@link GroupAdmin}. The coordinator knows a group's members and each partition leader
+ * stores its offsets, so most operations combine several requests. They share one {@link Deadline}.
  */
 final class GroupAdminImpl implements GroupAdmin {
 
-  private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final Logger LOG = LoggerFactory.getLogger(GroupAdminImpl.class);
+
+  /** How long the coordinator blocks joins if this client dies during a reset or deletion. */
   private static final int HOLD_MILLIS = 30_000;
 
+  private static final Comparator<OffsetFetchResult> BY_PARTITION =
+      Comparator.comparing(OffsetFetchResult::getTopic)
+          .thenComparing(
+              OffsetFetchResult::getTopicId, ByteString.unsignedLexicographicalComparator())
+          .thenComparingInt(OffsetFetchResult::getPartition);
+
+  /** The results from all brokers that responded, and a message for each that did not. */
+  private record Responses<T>(List<T> results, List<String> errors) {
+
+    /** Returns the results, or throws if any broker or partition failed. */
+    List<T> requireAll(Function<T, ErrorInfo> errorOf) {
+      if (!errors.isEmpty()) {
+        throw new MillraceException(ErrorCode.NOT_READY, "some brokers did not respond: " + errors);
+      }
+      for (T result : results) {
+        ErrorInfo error = errorOf.apply(result);
+        if (error.getCode() != 0) {
+          ErrorCode code = ErrorCode.of(error.getCode());
+          // A partition that a broker listed but no longer has was moved, so a retry finds it.
+          throw new MillraceException(
+              code == ErrorCode.UNKNOWN_PARTITION ? ErrorCode.NOT_READY : code, error.getText());
+        }
+      }
+      return results;
+    }
+  }
+
   private final ClientContext context;
-  private final AdminImpl admin;
+  private final RequestDriver requests;
 
-  GroupAdminImpl(ClientContext context, AdminImpl admin) {
+  GroupAdminImpl(ClientContext context) {
     this.context = context;
-    this.admin = admin;
+    this.requests = context.requests();
   }
-
-  private RequestContext contextFor(long millis) {
-    return context.metadata().context(millis);
-  }
-
-  // ---------------------------------------------------------------------------------------- reads
 
   @Override
   public CompletableFuture<Listing> list() {
-    return everywhere(
-            GroupApis.LIST,
-            millis -> GroupListRequest.newBuilder().setContext(contextFor(millis)).build())
-        .thenApply(
-            told -> {
-              Map<String, Group> groups = new TreeMap<>();
-              for (GroupListResponse each : told.answers()) {
-                each.getGroupsList()
-                    .forEach(group -> groups.merge(group.getGroup(), of(group), this::joined));
-              }
-              return new Listing(List.copyOf(groups.values()), told.unanswered());
-            });
+    var listings =
+        toAllBrokers(
+            Api.GROUP_LIST,
+            context.newDeadline(),
+            ctx -> GroupListRequest.newBuilder().setContext(ctx).build(),
+            GroupListResponse::getGroupsList);
+    return context.callbacks().deliver(listings.thenApply(GroupAdminImpl::listing));
   }
 
-  private static Group of(GroupListing group) {
-    return new Group(
-        group.getGroup(),
-        group.getPhase(),
-        group.getMembers(),
-        group.getPartitions(),
-        group.getLagRecords(),
-        group.getLagMillis(),
-        group.getRetentionLeftMillis());
-  }
-
-  private Group joined(Group one, Group other) {
-    return new Group(
-        one.name(),
-        one.phase() == GroupPhase.PHASE_UNKNOWN ? other.phase() : one.phase(),
-        one.members() + other.members(),
-        one.partitions() + other.partitions(),
-        one.lagRecords() + other.lagRecords(),
-        Math.max(one.lagMillis(), other.lagMillis()),
-        sooner(one.retentionLeftMillis(), other.retentionLeftMillis()));
-  }
-
-  /** -1 = never. */
-  private static long sooner(long one, long other) {
-    return one < 0 ? other : other < 0 ? one : Math.min(one, other);
+  private static Listing listing(Responses<GroupListing> responses) {
+    Map<String, List<GroupListing>> byName = new TreeMap<>();
+    for (GroupListing part : responses.results()) {
+      byName.computeIfAbsent(part.getGroup(), name -> new ArrayList<>()).add(part);
+    }
+    return new Listing(
+        byName.values().stream().map(Conversions::group).toList(), responses.errors());
   }
 
   @Override
   public CompletableFuture<Description> describe(String group) {
-    Checks.groupName(group);
-    CompletableFuture<GroupDescribeResponse> membership =
-        retrying(
-                () ->
-                    coordinator(
-                        GroupApis.DESCRIBE,
-                        millis ->
-                            GroupDescribeRequest.newBuilder()
-                                .setContext(contextFor(millis))
-                                .setGroup(group)
-                                .build()))
-            .handle(
-                (told, failure) -> {
-                  if (failure != null && code(failure) != ErrorCode.UNKNOWN_GROUP) {
-                    throw new CompletionException(cause(failure));
-                  }
-                  return told;
-                });
-    return membership.thenCombine(
-        offsets(group),
-        (members, told) -> {
-          List<OffsetFetchResult> partitions = merged(told.answers());
-          if (members == null && partitions.stream().noneMatch(GroupAdminImpl::isSomething)) {
-            throw new MillraceException(
-                ErrorCode.UNKNOWN_GROUP,
-                "there is no group " + group + ": no member, offset or claim of it is known");
-          }
-          return new Description(group, members, partitions, told.unanswered());
-        });
+    return context.callbacks().deliver(details(group).thenApply(Conversions::description));
   }
 
-  /** Without a leader each broker of a partition says so; what a leader says counts more. */
-  private static List<OffsetFetchResult> merged(List<OffsetFetchResponse> answers) {
-    Map<OffsetFetchResult, OffsetFetchResult> merged =
-        new TreeMap<>(
-            Comparator.comparing(OffsetFetchResult::getTopic)
-                .thenComparing(
-                    OffsetFetchResult::getTopicId, ByteString.unsignedLexicographicalComparator())
-                .thenComparingInt(OffsetFetchResult::getPartition));
-    for (OffsetFetchResponse each : answers) {
-      each.getResultsList()
-          .forEach(
-              result -> merged.merge(result, result, (one, other) -> one.hasError() ? other : one));
+  CompletableFuture<GroupDetails> details(String group) {
+    var request = GroupDescribeRequest.newBuilder().setGroup(Checks.groupName(group));
+    Deadline deadline = context.newDeadline();
+    return requests
+        .toCoordinator(Api.GROUP_DESCRIBE, deadline, ctx -> request.setContext(ctx).build())
+        .exceptionally(
+            failure -> {
+              if (failure instanceof MillraceException e && e.code() == ErrorCode.UNKNOWN_GROUP) {
+                return null;
+              }
+              throw new CompletionException(failure);
+            })
+        .thenCombine(
+            allOffsets(group, deadline), (members, offsets) -> merge(group, members, offsets));
+  }
+
+  private static GroupDetails merge(
+      String group, GroupDescribeResponse membership, Responses<OffsetFetchResult> offsets) {
+    // Replicas that know of no leader report an error. A leader's result takes precedence.
+    Map<OffsetFetchResult, OffsetFetchResult> partitions = new TreeMap<>(BY_PARTITION);
+    for (OffsetFetchResult result : offsets.results()) {
+      partitions.merge(result, result, (first, second) -> first.hasError() ? second : first);
     }
-    return List.copyOf(merged.values());
+    if (membership == null && partitions.values().stream().noneMatch(GroupAdminImpl::hasState)) {
+      throw new MillraceException(ErrorCode.UNKNOWN_GROUP, "group " + group + " does not exist");
+    }
+    return new GroupDetails(group, membership, List.copyOf(partitions.values()), offsets.errors());
   }
 
-  /** A deleted group leaves a fence behind, which is nothing to show. */
-  private static boolean isSomething(OffsetFetchResult result) {
+  /** Returns false for the bare fence epoch that a deleted group leaves in a partition. */
+  private static boolean hasState(OffsetFetchResult result) {
     return result.getCommitted() || !result.getHolder().isEmpty() || result.hasError();
   }
-
-  private CompletableFuture<Told<OffsetFetchResponse>> offsets(String group) {
-    return everywhere(
-        GroupApis.OFFSETS,
-        millis ->
-            OffsetFetchRequest.newBuilder().setContext(contextFor(millis)).setGroup(group).build());
-  }
-
-  @Override
-  public CompletableFuture<List<OffsetFetchResult>> at(TopicPartition partition) {
-    Checks.notNull("partition", partition);
-    return pagesAt(partition, new ArrayList<>());
-  }
-
-  private CompletableFuture<List<OffsetFetchResult>> pagesAt(
-      TopicPartition partition, List<OffsetFetchResult> found) {
-    String after = found.isEmpty() ? "" : found.get(found.size() - 1).getGroup();
-    return retrying(
-            () ->
-                leader(
-                        partition,
-                        GroupApis.OFFSETS,
-                        (topicId, millis) ->
-                            OffsetFetchRequest.newBuilder()
-                                .setContext(contextFor(millis))
-                                .addPartitions(
-                                    OffsetFetchPartition.newBuilder()
-                                        .setTopicId(topicId)
-                                        .setPartition(partition.partition()))
-                                .setAfterGroup(after)
-                                .build())
-                    .thenApply(
-                        page -> {
-                          page.getResultsList().forEach(result -> check(result.getError()));
-                          return page;
-                        }))
-        .thenCompose(
-            page -> {
-              found.addAll(page.getResultsList());
-              return page.getMore()
-                  ? pagesAt(partition, found)
-                  : CompletableFuture.completedFuture(List.copyOf(found));
-            });
-  }
-
-  // ---------------------------------------------------------------------------------------- reset
 
   @Override
   public CompletableFuture<Map<TopicPartition, Long>> reset(
       String group, Map<TopicPartition, Long> offsets, boolean force) {
-    Checks.groupName(group);
-    Checks.notNull("offsets", offsets).values().forEach(o -> Checks.atLeast("offset", o, 0));
-    GroupResetRequest.Builder first =
-        GroupResetRequest.newBuilder().setGroup(group).setForce(force).setHoldMillis(HOLD_MILLIS);
-    return retrying(
-            () ->
-                coordinator(
-                    GroupApis.RESET,
-                    millis -> first.clone().setContext(contextFor(millis)).build()))
-        .thenCompose(
-            told ->
-                eachPartition(
-                        offsets,
-                        (partition, offset) ->
-                            commit(group, partition, offset, told.getFenceEpoch()))
-                    .thenCompose(
-                        done ->
-                            eachPartition(
-                                offsets, (partition, offset) -> verify(group, partition, offset)))
-                    .handle((done, failure) -> new Ended(told.getFenceEpoch(), failure)))
-        .thenCompose(
-            ended ->
-                // Also after a failure: nobody should wait for the end of the hold.
-                coordinator(
-                        GroupApis.RESET,
-                        millis ->
-                            GroupResetRequest.newBuilder()
-                                .setContext(contextFor(millis))
-                                .setGroup(group)
-                                .setFinished(ended.fence())
-                                .build())
-                    .handle((done, notEnded) -> ended.orThrow(Map.copyOf(offsets))));
+    Map<TopicPartition, Long> targets = Map.copyOf(Checks.notNull("offsets", offsets));
+    targets.values().forEach(offset -> Checks.atLeast("offset", offset, 0));
+    var request = GroupResetRequest.newBuilder().setGroup(Checks.groupName(group));
+    return whileHeld(
+        Api.GROUP_RESET,
+        ctx -> request.clone().setContext(ctx).setForce(force).setHoldMillis(HOLD_MILLIS).build(),
+        GroupResetResponse::getFenceEpoch,
+        (fence, deadline) -> overwrite(group, targets, fence, deadline),
+        (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
   }
 
-  /**
-   * How the work under a hold ended.
-   *
-   * @param fence epoch that the hold was answered with
-   * @param failure null = well
-   */
-  private record Ended(long fence, Throwable failure) {
-    <T> T orThrow(T value) {
-      if (failure != null) {
-        throw new CompletionException(cause(failure));
-      }
-      return value;
+  private CompletableFuture<Map<TopicPartition, Long>> overwrite(
+      String group, Map<TopicPartition, Long> targets, long fence, Deadline deadline) {
+    var template = CommitPartition.newBuilder().setRewind(true).setFenceEpoch(fence).build();
+    return commit(group, targets, template, deadline)
+        .thenCompose(done -> committed(group, targets.keySet(), deadline))
+        .thenApply(
+            actual -> {
+              targets.forEach((tp, offset) -> verify(group, tp, offset, actual.get(tp)));
+              return targets;
+            });
+  }
+
+  private static void verify(
+      String group, TopicPartition partition, long expected, CommittedOffset actual) {
+    if (actual == null || actual.offset() != expected) {
+      throw new MillraceException(
+          ErrorCode.REJECTED,
+          "the offset of group %s in %s was reset to %s but is now %s; another client changed it"
+              .formatted(group, partition, expected, actual == null ? "unset" : actual.offset()));
     }
   }
-
-  private interface PerPartition {
-    CompletableFuture<Void> run(TopicPartition partition, long offset);
-  }
-
-  private static CompletableFuture<Void> eachPartition(
-      Map<TopicPartition, Long> offsets, PerPartition work) {
-    List<CompletableFuture<Void>> all = new ArrayList<>();
-    offsets.forEach((partition, offset) -> all.add(work.run(partition, offset)));
-    return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new));
-  }
-
-  private CompletableFuture<Void> commit(
-      String group, TopicPartition partition, long offset, long fence) {
-    return retrying(
-        () ->
-            leader(
-                    partition,
-                    GroupApis.COMMIT,
-                    (topicId, millis) ->
-                        CommitRequest.newBuilder()
-                            .setContext(contextFor(millis))
-                            .setGroup(group)
-                            .addPartitions(
-                                CommitPartition.newBuilder()
-                                    .setTopicId(topicId)
-                                    .setPartition(partition.partition())
-                                    .setOffset(offset)
-                                    .setRewind(true)
-                                    .setFenceEpoch(fence))
-                            .build())
-                .thenAccept(told -> check(told.getResults(0).getError())));
-  }
-
-  private CompletableFuture<Void> verify(String group, TopicPartition partition, long offset) {
-    return retrying(
-        () ->
-            leader(
-                    partition,
-                    GroupApis.OFFSETS,
-                    (topicId, millis) ->
-                        OffsetFetchRequest.newBuilder()
-                            .setContext(contextFor(millis))
-                            .setGroup(group)
-                            .addPartitions(
-                                OffsetFetchPartition.newBuilder()
-                                    .setTopicId(topicId)
-                                    .setPartition(partition.partition()))
-                            .build())
-                .thenAccept(
-                    told -> {
-                      OffsetFetchResult result = told.getResults(0);
-                      check(result.getError());
-                      if (!result.getCommitted() || result.getOffset() != offset) {
-                        throw new MillraceException(
-                            ErrorCode.REJECTED,
-                            "group "
-                                + group
-                                + ": "
-                                + partition
-                                + " was set to "
-                                + offset
-                                + " and is at "
-                                + (result.getCommitted() ? result.getOffset() : "no offset")
-                                + ": somebody else changes it at the same time");
-                      }
-                    }));
-  }
-
-  // --------------------------------------------------------------------------------------- delete
 
   @Override
   public CompletableFuture<Integer> delete(String group, boolean force) {
-    Checks.groupName(group);
-    GroupDeleteRequest.Builder first =
-        GroupDeleteRequest.newBuilder().setGroup(group).setForce(force).setHoldMillis(HOLD_MILLIS);
-    return retrying(
-            () ->
-                coordinator(
-                    GroupApis.DELETE,
-                    millis -> first.clone().setContext(contextFor(millis)).build()))
-        .thenCompose(
-            told ->
-                erase(group, told.getFenceEpoch())
-                    .handle(
-                        (partitions, failure) ->
-                            new Erased(partitions, new Ended(told.getFenceEpoch(), failure))))
-        .thenCompose(
-            erased ->
-                coordinator(
-                        GroupApis.DELETE,
-                        millis ->
-                            GroupDeleteRequest.newBuilder()
-                                .setContext(contextFor(millis))
-                                .setGroup(group)
-                                .setFinished(erased.ended().fence())
-                                .build())
-                    .handle((done, notEnded) -> erased.ended().orThrow(erased.partitions())));
+    var request = GroupDeleteRequest.newBuilder().setGroup(Checks.groupName(group));
+    Set<GroupEraseResult> erased = ConcurrentHashMap.newKeySet();
+    return whileHeld(
+        Api.GROUP_DELETE,
+        ctx -> request.clone().setContext(ctx).setForce(force).setHoldMillis(HOLD_MILLIS).build(),
+        GroupDeleteResponse::getFenceEpoch,
+        (fence, deadline) ->
+            requests.repeat(
+                "deleting group " + group, deadline, () -> erase(group, fence, deadline, erased)),
+        (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
+  }
+
+  /** Erases the group on every broker, then checks that no partition escaped by changing leader. */
+  private CompletableFuture<Integer> erase(
+      String group, long fence, Deadline deadline, Set<GroupEraseResult> erased) {
+    var request = GroupEraseRequest.newBuilder().setGroup(group).setFenceEpoch(fence);
+    return toAllBrokers(
+            Api.GROUP_ERASE,
+            deadline,
+            ctx -> request.setContext(ctx).build(),
+            GroupEraseResponse::getResultsList)
+        .thenAccept(responses -> erased.addAll(responses.requireAll(GroupEraseResult::getError)))
+        .thenCompose(done -> allOffsets(group, deadline))
+        .thenApply(
+            responses -> {
+              List<OffsetFetchResult> left = responses.requireAll(OffsetFetchResult::getError);
+              if (left.stream().anyMatch(GroupAdminImpl::hasState)) {
+                throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
+              }
+              return erased.size();
+            });
   }
 
   /**
-   * @param partitions null after a failure
+   * Has the coordinator block joins, does the work under the fence epoch that it returns, and
+   * releases the hold, even if the work failed. A tenth of the timeout is reserved for the release.
    */
-  private record Erased(Integer partitions, Ended ended) {}
-
-  /** Until no broker has anything of it left; leaders that move meanwhile are found again. */
-  private CompletableFuture<Integer> erase(String group, long fence) {
-    Map<String, Boolean> touched = new ConcurrentHashMap<>();
-    return retrying(
-        () ->
-            everywhere(
-                    GroupApis.ERASE,
-                    millis ->
-                        GroupEraseRequest.newBuilder()
-                            .setContext(contextFor(millis))
-                            .setGroup(group)
-                            .setFenceEpoch(fence)
-                            .build())
-                .thenCompose(
-                    told -> {
-                      complete(told);
-                      for (GroupEraseResponse each : told.answers()) {
-                        each.getResultsList()
-                            .forEach(
-                                result -> {
-                                  check(result.getError());
-                                  touched.put(
-                                      result.getTopicId() + "-" + result.getPartition(), true);
-                                });
-                      }
-                      return offsets(group);
-                    })
-                .thenApply(
-                    told -> {
-                      complete(told);
-                      for (OffsetFetchResponse each : told.answers()) {
-                        each.getResultsList().forEach(result -> check(result.getError()));
-                        if (each.getResultsList().stream().anyMatch(GroupAdminImpl::isSomething)) {
-                          throw new MillraceException(
-                              ErrorCode.NOT_READY, "something of group " + group + " is left");
-                        }
-                      }
-                      return touched.size();
-                    }));
+  private <R extends Message, T> CompletableFuture<T> whileHeld(
+      Api<R> api,
+      RequestDriver.Request hold,
+      Function<R, Long> fenceEpoch,
+      BiFunction<Long, Deadline, CompletableFuture<T>> work,
+      BiFunction<Long, RequestContext, Message> release) {
+    Deadline deadline = context.newDeadline();
+    Deadline workDeadline = Deadline.after(deadline.timeoutMillis() * 9 / 10);
+    CompletableFuture<Long> held =
+        requests.toCoordinator(api, workDeadline, hold).thenApply(fenceEpoch);
+    CompletableFuture<T> result = held.thenCompose(fence -> work.apply(fence, workDeadline));
+    CompletableFuture<R> released =
+        result
+            .exceptionally(reportedBelow -> null)
+            .thenCompose(done -> held)
+            .thenCompose(
+                fence -> requests.toCoordinator(api, deadline, ctx -> release.apply(fence, ctx)))
+            .exceptionally(
+                failure -> {
+                  LOG.debug("{} released no hold; any hold expires by itself", api.kind(), failure);
+                  return null;
+                });
+    return context.callbacks().deliver(released.thenCompose(done -> result));
   }
-
-  private static void complete(Told<?> told) {
-    if (!told.unanswered().isEmpty()) {
-      throw new MillraceException(
-          ErrorCode.NOT_READY, "not all brokers answer: " + told.unanswered());
-    }
-  }
-
-  // -------------------------------------------------------------------------------------- requests
 
   /**
-   * @param unanswered one line for each broker that gave no answer
+   * Commits offsets without being a member. The template supplies the other fields of each entry.
    */
-  private record Told<R>(List<R> answers, List<String> unanswered) {}
+  CompletableFuture<Void> commit(
+      String group,
+      Map<TopicPartition, Long> offsets,
+      CommitPartition template,
+      Deadline deadline) {
+    var request = CommitRequest.newBuilder().setGroup(group);
+    PartitionCall.Format<CommitPartition, ?, CommitResult> format =
+        new PartitionCall.Format<>(
+            Api.COMMIT,
+            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
+            CommitResponse::getResultsList,
+            CommitResult::getError);
+    BiFunction<TopicPartition, ByteString, CommitPartition> entries =
+        (partition, topicId) ->
+            template.toBuilder()
+                .setTopicId(topicId)
+                .setPartition(partition.partition())
+                .setOffset(offsets.get(partition))
+                .build();
+    return Futures.all(requests.toLeaders(format, offsets.keySet(), deadline, entries))
+        .thenApply(results -> null);
+  }
 
-  private <R extends Message> CompletableFuture<Told<R>> everywhere(
-      Api<R> api, LongFunction<? extends Message> request) {
-    return admin
-        .describeCluster()
+  CompletableFuture<Map<TopicPartition, CommittedOffset>> committed(
+      String group, Collection<TopicPartition> partitions, Deadline deadline) {
+    var request = OffsetFetchRequest.newBuilder().setGroup(group);
+    PartitionCall.Format<OffsetFetchPartition, ?, OffsetFetchResult> format =
+        new PartitionCall.Format<>(
+            Api.OFFSET_FETCH,
+            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
+            OffsetFetchResponse::getResultsList,
+            OffsetFetchResult::getError);
+    return Futures.all(requests.toLeaders(format, partitions, deadline, GroupAdminImpl::entry))
+        .thenApply(
+            results -> {
+              Map<TopicPartition, CommittedOffset> offsets = new LinkedHashMap<>();
+              results.values().removeIf(result -> !result.getCommitted());
+              results.forEach((tp, result) -> offsets.put(tp, Conversions.committed(result)));
+              return offsets;
+            });
+  }
+
+  /** Reads the state of all groups in one partition, page by page, into {@code found}. */
+  CompletableFuture<List<OffsetFetchResult>> groupsAt(
+      TopicPartition partition, List<OffsetFetchResult> found, Deadline deadline) {
+    String after = found.isEmpty() ? "" : found.get(found.size() - 1).getGroup();
+    var request = OffsetFetchRequest.newBuilder().setAfterGroup(after);
+    PartitionCall.Format<OffsetFetchPartition, ?, OffsetFetchResponse> format =
+        new PartitionCall.Format<>(
+            Api.OFFSET_FETCH,
+            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
+            List::of,
+            GroupAdminImpl::firstError);
+    return requests
+        .toLeaders(format, List.of(partition), deadline, GroupAdminImpl::entry)
+        .get(partition)
+        .thenCompose(
+            page -> {
+              found.addAll(page.getResultsList());
+              return page.getMore()
+                  ? groupsAt(partition, found, deadline)
+                  : CompletableFuture.completedFuture(found);
+            });
+  }
+
+  private static ErrorInfo firstError(OffsetFetchResponse page) {
+    return page.getResultsList().stream()
+        .map(OffsetFetchResult::getError)
+        .filter(error -> error.getCode() != 0)
+        .findFirst()
+        .orElse(ErrorInfo.getDefaultInstance());
+  }
+
+  private static OffsetFetchPartition entry(TopicPartition tp, ByteString id) {
+    return OffsetFetchPartition.newBuilder().setTopicId(id).setPartition(tp.partition()).build();
+  }
+
+  private CompletableFuture<Responses<OffsetFetchResult>> allOffsets(
+      String group, Deadline deadline) {
+    return toAllBrokers(
+        Api.OFFSET_FETCH,
+        deadline,
+        ctx -> OffsetFetchRequest.newBuilder().setContext(ctx).setGroup(group).build(),
+        OffsetFetchResponse::getResultsList);
+  }
+
+  CompletableFuture<ClusterDescription> describeCluster(Deadline deadline) {
+    var request = MetadataRequest.newBuilder().setBrokersOnly(true);
+    return requests.toAnyBroker(
+        Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), Conversions::cluster);
+  }
+
+  /** Sends a request to every broker once. Fails only if none of them responds. */
+  private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokers(
+      Api<R> api, Deadline deadline, RequestDriver.Request request, Function<R, List<T>> results) {
+    return describeCluster(deadline)
         .thenCompose(
             cluster -> {
-              List<CompletableFuture<R>> asked = new ArrayList<>();
+              Map<Integer, CompletableFuture<List<T>>> calls = new TreeMap<>();
               for (ClusterDescription.Broker broker : cluster.brokers()) {
-                asked.add(admin.askBroker(broker.id(), api, request));
+                BrokerAddress address = new BrokerAddress(broker.host(), broker.port());
+                var response = requests.toBroker(broker.id(), address, api, deadline, request);
+                calls.put(broker.id(), response.thenApply(results));
               }
-              return CompletableFuture.allOf(asked.toArray(CompletableFuture[]::new))
-                  .handle((all, failure) -> collect(cluster, asked));
+              return Futures.all(calls).handle((all, failure) -> collect(calls));
             });
   }
 
-  private static <R> Told<R> collect(ClusterDescription cluster, List<CompletableFuture<R>> asked) {
-    List<R> answers = new ArrayList<>();
-    List<String> unanswered = new ArrayList<>();
-    for (int i = 0; i < asked.size(); i++) {
-      int broker = cluster.brokers().get(i).id();
-      asked
-          .get(i)
-          .whenComplete(
-              (answer, failure) -> {
-                if (failure == null) {
-                  answers.add(answer);
-                } else {
-                  unanswered.add("broker " + broker + ": " + cause(failure).getMessage());
-                }
-              });
+  private static <T> Responses<T> collect(Map<Integer, CompletableFuture<List<T>>> completed) {
+    List<T> results = new ArrayList<>();
+    List<String> errors = new ArrayList<>();
+    for (var call : completed.entrySet()) {
+      try {
+        results.addAll(call.getValue().join());
+      } catch (CompletionException e) {
+        errors.add("broker " + call.getKey() + ": " + e.getCause().getMessage());
+      }
     }
-    if (answers.isEmpty() && !unanswered.isEmpty()) {
-      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", unanswered));
+    if (!errors.isEmpty() && errors.size() == completed.size()) {
+      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
     }
-    return new Told<>(answers, unanswered);
-  }
-
-  private <R extends Message> CompletableFuture<R> coordinator(
-      Api<R> api, LongFunction<? extends Message> request) {
-    return admin
-        .describeCluster()
-        .thenCompose(
-            cluster -> {
-              if (cluster.metadataLeader() == 0) {
-                throw new MillraceException(
-                    ErrorCode.NOT_READY, "no leader of the metadata group is known");
-              }
-              return admin.askBroker(cluster.metadataLeader(), api, request);
-            });
-  }
-
-  private interface ForTopic {
-    Message request(ByteString topicId, long millis);
-  }
-
-  private <R extends Message> CompletableFuture<R> leader(
-      TopicPartition partition, Api<R> api, ForTopic request) {
-    return admin
-        .describeTopic(partition.topic())
-        .thenCompose(
-            topic -> {
-              if (partition.partition() >= topic.partitions().size()) {
-                throw new MillraceException(
-                    ErrorCode.INVALID_ARGUMENT,
-                    "topic "
-                        + topic.name()
-                        + " has partitions 0 to "
-                        + (topic.partitions().size() - 1)
-                        + ", not "
-                        + partition.partition());
-              }
-              TopicDescription.Partition wanted = topic.partitions().get(partition.partition());
-              if (wanted.leader() == 0) {
-                throw new MillraceException(
-                    ErrorCode.NOT_READY, partition + " has no leader that is known");
-              }
-              ByteString id = AdminImpl.bytes(topic.id());
-              return admin.askBroker(wanted.leader(), api, millis -> request.request(id, millis));
-            });
-  }
-
-  private static void check(ErrorInfo error) {
-    if (error.getCode() != 0) {
-      throw MillraceException.of(error);
-    }
-  }
-
-  /** Everything here can be sent again, so an unknown outcome is settled by asking again. */
-  private <T> CompletableFuture<T> retrying(Supplier<CompletableFuture<T>> attempt) {
-    CompletableFuture<T> result = new CompletableFuture<>();
-    long deadline =
-        System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(context.config().requestTimeoutMillis());
-    attempt(attempt, deadline, result);
-    return result;
-  }
-
-  private <T> void attempt(
-      Supplier<CompletableFuture<T>> attempt, long deadline, CompletableFuture<T> result) {
-    attempt
-        .get()
-        .whenComplete(
-            (value, failure) -> {
-              if (failure == null) {
-                result.complete(value);
-              } else if (mayPass(cause(failure)) && System.nanoTime() < deadline) {
-                context
-                    .connections()
-                    .schedule(
-                        () -> attempt(attempt, deadline, result),
-                        PAUSE_NANOS,
-                        result::completeExceptionally);
-              } else {
-                result.completeExceptionally(cause(failure));
-              }
-            });
-  }
-
-  private static boolean mayPass(Throwable failure) {
-    return failure instanceof MillraceException known
-        && (known.retriable() || known.code() == ErrorCode.UNKNOWN_PARTITION);
-  }
-
-  private static ErrorCode code(Throwable failure) {
-    return cause(failure) instanceof MillraceException known
-        ? known.code()
-        : ErrorCode.SERVER_ERROR;
-  }
-
-  private static Throwable cause(Throwable failure) {
-    return failure instanceof CompletionException && failure.getCause() != null
-        ? failure.getCause()
-        : failure;
+    return new Responses<>(results, errors);
   }
 }

@@ -1,11 +1,11 @@
 package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;

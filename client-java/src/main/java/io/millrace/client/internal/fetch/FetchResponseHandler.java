@@ -2,7 +2,6 @@ package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
 import io.millrace.client.OnLost;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
@@ -12,6 +11,7 @@ import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchResponse;

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
@@ -10,6 +9,7 @@ import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.TopicPartition;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
@@ -166,7 +166,7 @@ final class FetchSender {
             new UnknownTopicException(
                 name, "topic '" + name + "' was deleted and created again; assign it anew"));
       } else if (cursor.partition.partition() >= topic.partitions()) {
-        state.fail(cursor, OffsetLookup.unknownPartition(cursor.partition, topic));
+        state.fail(cursor, topic.partitionError(cursor.partition.partition()));
       } else if (view.broker(topic.leader(cursor.partition.partition())) == null) {
         cursor.placeUnknown("no leader is known");
         again = Math.min(again, now + ASK_AGAIN_NANOS);

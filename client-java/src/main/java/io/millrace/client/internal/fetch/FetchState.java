@@ -1,11 +1,11 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;

@@ -1,13 +1,13 @@
 package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
 import java.util.ArrayList;
 import java.util.List;
@@ -82,8 +82,7 @@ public final class Fetcher {
     this.context = context;
     this.config = config;
     this.capPerPartition = capPerPartition;
-    OffsetLookup offsets =
-        new OffsetLookup(context.config(), context.connections(), context.metadata());
+    OffsetLookup offsets = context.offsets();
     this.fetches =
         new FetchSender(context, config, state, offsets, new GroupIdentity(group, member));
     this.handover = new FetchCollector(config, state, fetches::pump);

@@ -1,10 +1,10 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.metadata.OffsetLookup;
+import io.millrace.common.TopicPartition;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletionException;
@@ -53,14 +53,18 @@ final class PositionResolver {
     Map<TopicPartition, OffsetSpec> specs = new LinkedHashMap<>();
     due.forEach((tp, wanted) -> specs.put(tp, wanted.spec()));
     offsets
-        .lookUp(specs, requestTimeoutMillis, found -> lookedUp(due, found))
-        .whenComplete(
-            (all, failure) -> {
-              if (failure != null) {
-                due.forEach((tp, wanted) -> lookUpFailed(tp, wanted.generation(), failure));
-              }
-              pump.run();
-            });
+        .lookUpEach(specs, requestTimeoutMillis)
+        .forEach(
+            (tp, result) ->
+                result.whenComplete(
+                    (offset, failure) -> {
+                      if (failure == null) {
+                        lookedUp(due, Map.of(tp, offset));
+                      } else {
+                        lookUpFailed(tp, due.get(tp).generation(), failure);
+                        pump.run();
+                      }
+                    }));
   }
 
   private void lookedUp(Map<TopicPartition, Wanted> due, Map<TopicPartition, OffsetAndTime> found) {

@@ -1,13 +1,11 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
@@ -18,6 +16,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -53,7 +52,7 @@ public final class ReaderImpl implements Reader {
     this.context = context;
     this.config = config;
     this.metadata = context.metadata();
-    this.offsets = new OffsetLookup(context.config(), context.connections(), metadata);
+    this.offsets = context.offsets();
     this.fetches = new FetchSender(context, config, state, offsets, GroupIdentity.NONE);
     this.handover = new FetchCollector(config, state, fetches::pump);
     this.onClose = onClose;
@@ -148,7 +147,7 @@ public final class ReaderImpl implements Reader {
   private Cursor assigned(TopicPartition partition) {
     Cursor cursor = state.cursors.get(partition);
     if (cursor == null) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           partition + " is not assigned to this reader; assigned are " + state.cursors.keySet());
     }
     return cursor;

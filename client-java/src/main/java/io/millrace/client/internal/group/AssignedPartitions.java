@@ -1,14 +1,13 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -30,9 +29,7 @@ final class AssignedPartitions {
 
   AssignedPartitions(GroupSession core) {
     this.core = core;
-    this.offsets =
-        new OffsetLookup(
-            core.context.config(), core.context.connections(), core.context.metadata());
+    this.offsets = core.context.offsets();
   }
 
   Set<TopicPartition> list() {
@@ -137,7 +134,7 @@ final class AssignedPartitions {
   private Owned one(TopicPartition partition) {
     Owned owned = core.partitions.get(Checks.notNull("partition", partition));
     if (owned == null || owned.state != State.ACTIVE || owned.part == null) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           partition + " is not assigned to this consumer; assigned are " + list());
     }
     return owned;

@@ -39,9 +39,7 @@ final class Claims {
     this.calls =
         new LeaderCalls<>(
             core.context, new ClaimCall.Transport(core.context, core.config.group(), core.member));
-    this.offsets =
-        new OffsetLookup(
-            core.context.config(), core.context.connections(), core.context.metadata());
+    this.offsets = core.context.offsets();
   }
 
   /** Under the lock. */
@@ -64,8 +62,7 @@ final class Claims {
 
   private void lookUp(Owned owned, OffsetSpec start) {
     offsets
-        .lookUp(
-            Map.of(owned.partition, start), core.context.config().requestTimeoutMillis(), f -> {})
+        .lookUp(Map.of(owned.partition, start), core.context.config().requestTimeoutMillis())
         .whenComplete(
             (found, failure) ->
                 core.locked(

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
@@ -12,12 +11,12 @@ import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -62,7 +61,7 @@ public final class ConsumerImpl implements Consumer {
   public ConsumerImpl(
       ClientContext context,
       Admin admin,
-      Supplier<Producer> producers,
+      Supplier<Producer<byte[], byte[]>> producers,
       ConsumerConfig config,
       RecordHandler handlerOrNull,
       java.util.function.Consumer<ConsumerImpl> onClose) {
@@ -114,7 +113,7 @@ public final class ConsumerImpl implements Consumer {
   @Override
   public boolean ack(ConsumerRecord<byte[], byte[]> record) {
     if (config.ackMode() != AckMode.MANUAL) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "ack is for mode MANUAL and this consumer is " + config.ackMode());
     }
     Checks.notNull("record", record);
@@ -139,7 +138,7 @@ public final class ConsumerImpl implements Consumer {
   public boolean fail(ConsumerRecord<byte[], byte[]> record, Throwable cause) {
     requirePollStyle("fail");
     if (config.ackMode() == AckMode.AT_MOST_ONCE) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "fail is not for mode AT_MOST_ONCE: the record was stored as processed before poll"
               + " returned it; use AT_LEAST_ONCE or MANUAL");
     }
@@ -226,7 +225,7 @@ public final class ConsumerImpl implements Consumer {
   public void pauseKey(String topic, byte[] key) {
     checkOpen();
     if (config.ordering() != Ordering.KEY) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "a key can be paused where keys have an order; this consumer has ordering "
               + config.ordering());
     }
@@ -264,7 +263,7 @@ public final class ConsumerImpl implements Consumer {
 
   private void requirePollStyle(String what) {
     if (polls == null) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           what + " is for consumers without a handler; this one calls its handler by itself");
     }
   }

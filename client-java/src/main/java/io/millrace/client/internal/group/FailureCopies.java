@@ -13,6 +13,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -37,12 +38,12 @@ final class FailureCopies implements AutoCloseable {
   private static final int MAX_RECORD_BYTES = 16 << 20;
 
   private final Admin admin;
-  private final Supplier<Producer> producers;
+  private final Supplier<Producer<byte[], byte[]>> producers;
   private final Map<String, CompletableFuture<Void>> topics = new ConcurrentHashMap<>();
-  private Producer producer;
+  private Producer<byte[], byte[]> producer;
   private boolean closed;
 
-  FailureCopies(Admin admin, Supplier<Producer> producers) {
+  FailureCopies(Admin admin, Supplier<Producer<byte[], byte[]>> producers) {
     this.admin = admin;
     this.producers = producers;
   }
@@ -76,9 +77,9 @@ final class FailureCopies implements AutoCloseable {
         : CompletableFuture.failedFuture(cause(failure));
   }
 
-  private static ProducerRecord copy(
+  private static ProducerRecord<byte[], byte[]> copy(
       String target, ConsumerRecord<byte[], byte[]> record, FailureHeaders headers) {
-    ProducerRecord copy =
+    ProducerRecord<byte[], byte[]> copy =
         ProducerRecord.of(target, record.key(), record.value())
             .withHeaders(headers.addTo(record.headers()));
     return record.timestampMillis() < 0 ? copy : copy.withTimestamp(record.timestampMillis());
@@ -101,8 +102,8 @@ final class FailureCopies implements AutoCloseable {
         h.dueMillis());
   }
 
-  private CompletableFuture<RecordMetadata> send(ProducerRecord record) {
-    Producer sender;
+  private CompletableFuture<RecordMetadata> send(ProducerRecord<byte[], byte[]> record) {
+    Producer<byte[], byte[]> sender;
     synchronized (this) {
       if (closed) {
         return CompletableFuture.failedFuture(
@@ -162,13 +163,15 @@ final class FailureCopies implements AutoCloseable {
   }
 
   private static TopicSpec like(TopicDescription base, String topic) {
-    TopicSpec spec =
-        TopicSpec.of(topic, base.partitions().size(), base.replicas())
-            .withFsync(base.fsync())
-            .withMaxRecordBytes(Math.min(MAX_RECORD_BYTES, base.maxRecordBytes() + HEADERS_BYTES));
+    TopicSpec.Builder spec =
+        TopicSpec.builder(topic)
+            .partitions(base.partitions().size())
+            .replicas(base.replicas())
+            .fsync(base.fsync())
+            .maxRecordBytes(Math.min(MAX_RECORD_BYTES, base.maxRecordBytes() + HEADERS_BYTES));
     return base.fsync() == FsyncPolicy.INTERVAL
-        ? spec.withFsyncIntervalMillis(base.fsyncIntervalMillis())
-        : spec;
+        ? spec.fsyncInterval(base.fsyncInterval()).build()
+        : spec.build();
   }
 
   private static Throwable cause(Throwable failure) {
@@ -179,14 +182,14 @@ final class FailureCopies implements AutoCloseable {
 
   @Override
   public void close() {
-    Producer open;
+    Producer<byte[], byte[]> open;
     synchronized (this) {
       closed = true;
       open = producer;
     }
     if (open != null) {
       // Whoever waits for a copy has given up its record, which comes again.
-      open.close(0);
+      open.close(Duration.ZERO);
     }
   }
 }

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ReaderConfig;
@@ -13,6 +12,7 @@ import io.millrace.client.internal.group.Membership.PartitionId;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;

@@ -2,7 +2,6 @@ package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.MetadataCache;
@@ -16,6 +15,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.RequestContext;
 import io.netty.buffer.ByteBuf;
@@ -393,7 +393,6 @@ final class LeaderCalls<I extends LeaderCalls.Item> {
               }
               pump();
             },
-            Math.max(0, atNanos - now),
-            this::clientClosed);
+            Math.max(0, atNanos - now));
   }
 }

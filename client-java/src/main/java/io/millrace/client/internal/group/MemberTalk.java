@@ -203,9 +203,6 @@ final class MemberTalk implements Heartbeats.Member {
 
   private void leaveLater(CompletableFuture<Void> done, long deadlineNanos, String trouble) {
     core.context.metadata().refreshSoon();
-    core.context
-        .connections()
-        .schedule(
-            () -> leave(done, deadlineNanos, trouble), AGAIN_NANOS, closed -> done.complete(null));
+    core.context.connections().schedule(() -> leave(done, deadlineNanos, trouble), AGAIN_NANOS);
   }
 }

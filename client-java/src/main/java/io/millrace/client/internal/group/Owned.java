@@ -1,10 +1,10 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Membership.PartitionId;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

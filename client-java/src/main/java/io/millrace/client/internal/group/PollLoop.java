@@ -3,7 +3,6 @@ package io.millrace.client.internal.group;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
@@ -32,7 +31,7 @@ final class PollLoop {
 
   List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
     if (!polling.compareAndSet(false, true)) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "another thread is in poll, and each poll counts the records of the one before as"
               + " processed; give every thread a consumer, or use one with a handler and workers");
     }

@@ -1,16 +1,19 @@
 package io.millrace.client.internal.metadata;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ClientSettings;
 import io.millrace.client.internal.network.Connections;
 import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.MetadataRequest;
@@ -54,12 +57,16 @@ public final class MetadataCache {
   private static final long MIN_REFRESH_INTERVAL_MILLIS = 20;
   private static final long WAIT_SLICE_MILLIS = 100;
   private static final double AGE_JITTER = 0.2;
+  private static final Backoff BACKOFF = new Backoff(50, 1_000);
 
-  private final ClientConfig config;
+  /** A refresh that failed with an error that no retry can fix. */
+  private record Rejection(MillraceException error, long nanos) {}
+
+  private final ClientSettings config;
   private final Connections connections;
   private final BrokerPicker picker;
-  private final AnyBroker anyBroker;
-  private final Backoff backoff;
+  private final RequestDriver requests;
+  private final FatalErrorHandler errors;
 
   /** What refreshes ask for, and when each was wanted last. */
   private final Map<String, Long> trackedTopics = new ConcurrentHashMap<>();
@@ -68,7 +75,7 @@ public final class MetadataCache {
   private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
 
   private volatile ClusterView view = ClusterView.EMPTY;
-  private volatile String lastFailure = "";
+  private volatile Rejection rejection;
 
   private final Object lock = new Object();
   // Guarded by lock.
@@ -79,16 +86,12 @@ public final class MetadataCache {
   private List<CompletableFuture<ClusterView>> waiters = new ArrayList<>();
   private volatile boolean closed;
 
-  public MetadataCache(ClientConfig config, Connections connections) {
+  public MetadataCache(ClientSettings config, Connections connections, FatalErrorHandler errors) {
     this.config = config;
     this.connections = connections;
-    this.picker =
-        new BrokerPicker(
-            config.bootstrap().stream().map(BrokerAddress::parse).toList(),
-            this::view,
-            connections);
-    this.anyBroker = new AnyBroker(connections, picker);
-    this.backoff = new Backoff(50, 1_000);
+    this.picker = new BrokerPicker(config.bootstrap(), this::view, connections);
+    this.errors = errors;
+    this.requests = new RequestDriver(config, connections, this, picker, errors);
     this.lastStartNanos = Ticks.now() - TimeUnit.MILLISECONDS.toNanos(MIN_REFRESH_INTERVAL_MILLIS);
     schedulePeriodic();
   }
@@ -97,8 +100,8 @@ public final class MetadataCache {
     return view;
   }
 
-  public AnyBroker anyBroker() {
-    return anyBroker;
+  public RequestDriver requests() {
+    return requests;
   }
 
   /** For every request: who asks, how long it waits, and what it has seen. */
@@ -142,9 +145,20 @@ public final class MetadataCache {
     return saidUnknownNanos.getOrDefault(topic, -1L);
   }
 
-  /** Why the last refresh failed; empty when it did not. */
-  public String lastFailure() {
-    return lastFailure;
+  /**
+   * Returns the error that should end an operation waiting for a missing topic, or null while the
+   * topic may still appear.
+   *
+   * @param sinceNanos when the operation started, in {@link Ticks}
+   */
+  public MillraceException topicError(String topic, long sinceNanos) {
+    long graceNanos = TimeUnit.MILLISECONDS.toNanos(config.unknownTopicMillis());
+    if (saidUnknownNanos(topic) >= sinceNanos + graceNanos) {
+      return new UnknownTopicException(
+          topic, "topic '" + topic + "' does not exist; create it or correct the name");
+    }
+    Rejection last = rejection;
+    return last != null && last.nanos() >= sinceNanos ? last.error() : null;
   }
 
   /** Addresses of known brokers and of the bootstrap list with their last failure. */
@@ -192,14 +206,10 @@ public final class MetadataCache {
       long sinceLast = Ticks.now() - lastStartNanos;
       delayNanos = TimeUnit.MILLISECONDS.toNanos(MIN_REFRESH_INTERVAL_MILLIS) - sinceLast;
       if (failures > 0) {
-        delayNanos = Math.max(delayNanos, backoff.nanos(failures - 1));
+        delayNanos = Math.max(delayNanos, BACKOFF.nanos(failures - 1));
       }
     }
-    schedule(this::request, Math.max(0, delayNanos));
-  }
-
-  private void schedule(Runnable task, long delayNanos) {
-    connections.schedule(task, delayNanos, closed -> close());
+    connections.schedule(this::request, Math.max(0, delayNanos));
   }
 
   private void request() {
@@ -207,24 +217,19 @@ public final class MetadataCache {
     synchronized (lock) {
       lastStartNanos = Ticks.now();
       refreshAgain = false;
-      served = waiters;
-      waiters = new ArrayList<>();
+      served = List.copyOf(waiters);
     }
     expireUnknownTopics();
     Set<String> topics = new TreeSet<>(trackedTopics.keySet());
-    anyBroker
-        .call(
+    var request =
+        MetadataRequest.newBuilder().addAllTopics(topics).setBrokersOnly(topics.isEmpty());
+    requests
+        .toAnyBroker(
             Api.METADATA,
-            wait ->
-                MetadataRequest.newBuilder()
-                    .setContext(context(wait))
-                    .addAllTopics(topics)
-                    .setBrokersOnly(topics.isEmpty())
-                    .build(),
-            response -> apply(response, topics),
-            config.requestTimeoutMillis(),
-            true)
-        .whenComplete((applied, failure) -> finished(applied, failure, served));
+            Deadline.after(config.requestTimeoutMillis()),
+            context -> request.setContext(context).build(),
+            response -> apply(response, topics))
+        .whenComplete((applied, failure) -> errors.run(() -> finished(applied, failure, served)));
   }
 
   private void finished(
@@ -235,16 +240,18 @@ public final class MetadataCache {
       running = false;
       failures = failure == null && !stale ? 0 : failures + 1;
       repeat = refreshAgain || stale;
-      if (stale) {
-        waiters.addAll(served);
+      if (!stale) {
+        waiters.removeAll(served);
       }
     }
     if (failure != null) {
-      lastFailure = failure.getMessage();
+      if (failure instanceof MillraceException e && RequestDriver.isPermanent(e)) {
+        rejection = new Rejection(e, Ticks.now());
+      }
       LOG.debug("metadata refresh failed: {}", failure.getMessage());
       served.forEach(w -> w.completeExceptionally(failure));
     } else if (!stale) {
-      lastFailure = "";
+
       served.forEach(w -> w.complete(view));
     }
     listeners.forEach(Runnable::run);
@@ -305,16 +312,11 @@ public final class MetadataCache {
               && hint.getBrokerId() == known.leader(partition)) {
         return;
       }
-      Map<Integer, BrokerAddress> brokers = view.brokers();
-      if (!brokers.containsKey(hint.getBrokerId()) && !hint.getHost().isEmpty()) {
-        brokers = new HashMap<>(brokers);
-        brokers.put(hint.getBrokerId(), new BrokerAddress(hint.getHost(), hint.getPort()));
-      }
+
       Map<String, TopicView> topics = new HashMap<>(view.topics());
       topics.put(topic, known.withLeader(partition, hint.getBrokerId(), hint.getTerm()));
       view =
-          new ClusterView(
-              view.index(), Map.copyOf(brokers), Map.copyOf(topics), view.coordinator());
+          new ClusterView(view.index(), brokersWith(hint), Map.copyOf(topics), view.coordinator());
     }
     listeners.forEach(Runnable::run);
   }
@@ -325,12 +327,8 @@ public final class MetadataCache {
       if (hint.getBrokerId() == TopicView.NO_LEADER || hint.getBrokerId() == view.coordinator()) {
         return;
       }
-      Map<Integer, BrokerAddress> brokers = view.brokers();
-      if (!brokers.containsKey(hint.getBrokerId()) && !hint.getHost().isEmpty()) {
-        brokers = new HashMap<>(brokers);
-        brokers.put(hint.getBrokerId(), new BrokerAddress(hint.getHost(), hint.getPort()));
-      }
-      view = new ClusterView(view.index(), Map.copyOf(brokers), view.topics(), hint.getBrokerId());
+
+      view = new ClusterView(view.index(), brokersWith(hint), view.topics(), hint.getBrokerId());
     }
     listeners.forEach(Runnable::run);
   }
@@ -367,16 +365,16 @@ public final class MetadataCache {
    */
   public TopicView awaitTopic(String topic, long timeoutMillis) throws InterruptedException {
     long start = Ticks.now();
-    long enough = TimeUnit.MILLISECONDS.toNanos(config.unknownTopicMillis());
+
     while (true) {
       want(topic);
       TopicView known = view.topic(topic);
       if (known != null) {
         return known;
       }
-      if (saidUnknownNanos(topic) >= start + enough) {
-        throw new UnknownTopicException(
-            topic, "topic '" + topic + "' does not exist; create it, or correct the name");
+      MillraceException error = topicError(topic, start);
+      if (error != null) {
+        throw error;
       }
       long left = timeoutMillis - TimeUnit.NANOSECONDS.toMillis(Ticks.now() - start);
       if (left <= 0) {
@@ -399,20 +397,23 @@ public final class MetadataCache {
   }
 
   private void schedulePeriodic() {
-    double jitter = 1 - AGE_JITTER * Math.random();
-    schedule(
+    double maxAgeMillis = config.metadataMaxAgeMillis() * (1 - AGE_JITTER * Math.random());
+    connections.schedule(
         () -> {
-          synchronized (lock) {
-            if (closed) {
-              return;
-            }
-          }
           if (view != ClusterView.EMPTY) {
             start(null, false);
           }
           schedulePeriodic();
         },
-        (long) (TimeUnit.MILLISECONDS.toNanos(config.metadataMaxAgeMillis()) * jitter));
+        TimeUnit.MILLISECONDS.toNanos((long) maxAgeMillis));
+  }
+
+  private Map<Integer, BrokerAddress> brokersWith(LeaderHint hint) {
+    Map<Integer, BrokerAddress> brokers = new HashMap<>(view.brokers());
+    if (!hint.getHost().isEmpty()) {
+      brokers.putIfAbsent(hint.getBrokerId(), new BrokerAddress(hint.getHost(), hint.getPort()));
+    }
+    return Map.copyOf(brokers);
   }
 
   public void close() {
@@ -425,7 +426,7 @@ public final class MetadataCache {
     left.forEach(w -> w.completeExceptionally(closedError()));
   }
 
-  private static MillraceException closedError() {
-    return new MillraceException(ErrorCode.CLIENT_CLOSED, "the client is closed");
+  private MillraceException closedError() {
+    return errors.closedError("the client is closed", Outcome.NOT_DONE);
   }
 }

@@ -1,7 +1,9 @@
 package io.millrace.client.internal.metadata;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.Arrays;
@@ -14,21 +16,16 @@ public final class TopicView {
 
   private final String name;
   private final ByteString id;
-  private final FsyncPolicy fsync;
+
   private final int maxRecordBytes;
   private final int[] leaders;
   private final long[] terms;
 
-  private TopicView(
-      String name,
-      ByteString id,
-      FsyncPolicy fsync,
-      int maxRecordBytes,
-      int[] leaders,
-      long[] terms) {
+  private TopicView(String name, ByteString id, int maxRecordBytes, int[] leaders, long[] terms) {
+
     this.name = name;
     this.id = id;
-    this.fsync = fsync;
+
     this.maxRecordBytes = maxRecordBytes;
     this.leaders = leaders;
     this.terms = terms;
@@ -57,12 +54,7 @@ public final class TopicView {
       }
     }
     return new TopicView(
-        info.getName(),
-        info.getId(),
-        FsyncPolicy.of(info.getSettings().getFsync()),
-        info.getSettings().getMaxRecordBytes(),
-        leaders,
-        terms);
+        info.getName(), info.getId(), info.getSettings().getMaxRecordBytes(), leaders, terms);
   }
 
   TopicView withLeader(int partition, int leader, long term) {
@@ -70,7 +62,7 @@ public final class TopicView {
     long[] newTerms = Arrays.copyOf(terms, terms.length);
     newLeaders[partition] = leader;
     newTerms[partition] = term;
-    return new TopicView(name, id, fsync, maxRecordBytes, newLeaders, newTerms);
+    return new TopicView(name, id, maxRecordBytes, newLeaders, newTerms);
   }
 
   public String name() {
@@ -85,8 +77,15 @@ public final class TopicView {
     return id;
   }
 
-  public FsyncPolicy fsync() {
-    return fsync;
+  /** Returns the error for a partition that this topic does not have, otherwise null. */
+  public UnknownTopicException partitionError(int partition) {
+    if (partition >= 0 && partition < partitions()) {
+      return null;
+    }
+    String message =
+        "partition %s of topic '%s' does not exist; it has partitions 0 to %s"
+            .formatted(partition, name, partitions() - 1);
+    return new UnknownTopicException(ErrorCode.UNKNOWN_PARTITION, name, message, Outcome.NOT_DONE);
   }
 
   /** 0 = the broker did not say. */

@@ -12,7 +12,12 @@ import io.millrace.protocol.message.DecommissionResponse;
 import io.millrace.protocol.message.DeleteRecordsResponse;
 import io.millrace.protocol.message.DeleteTopicResponse;
 import io.millrace.protocol.message.FetchResponse;
+import io.millrace.protocol.message.GroupDeleteResponse;
+import io.millrace.protocol.message.GroupDescribeResponse;
+import io.millrace.protocol.message.GroupEraseResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.GroupListResponse;
+import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.InitProducerIdResponse;
 import io.millrace.protocol.message.ListOffsetsResponse;
@@ -28,7 +33,7 @@ import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.function.Function;
 
-/** A kind of request with the type of its response. */
+/** A request type, with the parser of its response and the accessor for the response's context. */
 public record Api<R extends Message>(
     ApiKind kind, Parser<R> parser, Function<R, ResponseContext> context) {
 
@@ -104,4 +109,33 @@ public record Api<R extends Message>(
   public static final Api<RecoverGroupResponse> RECOVER_GROUP =
       new Api<>(
           ApiKind.RECOVER_GROUP, RecoverGroupResponse.parser(), RecoverGroupResponse::getContext);
+  public static final Api<GroupListResponse> GROUP_LIST =
+      new Api<>(ApiKind.GROUP_LIST, GroupListResponse.parser(), GroupListResponse::getContext);
+  public static final Api<GroupDescribeResponse> GROUP_DESCRIBE =
+      new Api<>(
+          ApiKind.GROUP_DESCRIBE,
+          GroupDescribeResponse.parser(),
+          GroupDescribeResponse::getContext);
+  public static final Api<GroupResetResponse> GROUP_RESET =
+      new Api<>(ApiKind.GROUP_RESET, GroupResetResponse.parser(), GroupResetResponse::getContext);
+  public static final Api<GroupDeleteResponse> GROUP_DELETE =
+      new Api<>(
+          ApiKind.GROUP_DELETE, GroupDeleteResponse.parser(), GroupDeleteResponse::getContext);
+  public static final Api<GroupEraseResponse> GROUP_ERASE =
+      new Api<>(ApiKind.GROUP_ERASE, GroupEraseResponse.parser(), GroupEraseResponse::getContext);
+
+  /** How a request changes the cluster, which decides whether it is safe to retry. */
+  public enum Effect {
+    NONE,
+    IDEMPOTENT,
+    NON_IDEMPOTENT
+  }
+
+  public Effect effect() {
+    return switch (kind) {
+      case METADATA, LIST_OFFSETS, OFFSET_FETCH, GROUP_DESCRIBE, INIT_PRODUCER_ID -> Effect.NONE;
+      case CREATE_TOPIC, DELETE_TOPIC -> Effect.NON_IDEMPOTENT;
+      default -> Effect.IDEMPOTENT;
+    };
+  }
 }

@@ -1,43 +1,25 @@
 package io.millrace.client.internal.network;
 
-import io.millrace.client.errors.InvalidArgumentException;
+import io.millrace.client.internal.util.Checks;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Where a broker listens. */
+/** The host and port of a broker. */
 public record BrokerAddress(String host, int port) {
 
   private static final int MAX_PORT = 65_535;
+  private static final Pattern FORMAT = Pattern.compile("(?:\\[(.+)]|([^:\\[\\s]+)):(\\d{1,9})");
 
-  /** Parses host:port or [ipv6]:port. */
+  /** Parses {@code host:port} or {@code [ipv6]:port}. */
   public static BrokerAddress parse(String text) {
-    int colon = text == null ? -1 : text.lastIndexOf(':');
-    if (colon <= 0) {
-      throw new InvalidArgumentException(
-          "the address '" + text + "' is not host:port; write for example localhost:19801");
+    Matcher parts = FORMAT.matcher(text.strip());
+    if (!parts.matches()) {
+      throw new IllegalArgumentException(
+          "the address '" + text + "' is not host:port or [ipv6]:port, such as localhost:19801");
     }
-    String host = text.substring(0, colon).strip();
-    String number = text.substring(colon + 1).strip();
-    if (host.startsWith("[") && host.endsWith("]")) {
-      host = host.substring(1, host.length() - 1);
-    } else if (host.indexOf(':') >= 0) {
-      throw new InvalidArgumentException(
-          "the address '" + text + "' has several colons; write IPv6 as [address]:port");
-    }
-    if (host.isEmpty()) {
-      throw new InvalidArgumentException(
-          "the address '" + text + "' has no host; write for example localhost:19801");
-    }
-    int port;
-    try {
-      port = Integer.parseInt(number);
-    } catch (NumberFormatException e) {
-      throw new InvalidArgumentException(
-          "the port '" + number + "' of '" + text + "' is no number; use 1 to " + MAX_PORT);
-    }
-    if (port < 1 || port > MAX_PORT) {
-      throw new InvalidArgumentException(
-          "the port " + port + " of '" + text + "' is out of range; use 1 to " + MAX_PORT);
-    }
-    return new BrokerAddress(host, port);
+    int port = Integer.parseInt(parts.group(3));
+    Checks.between("the port of '" + text + "'", port, 1, MAX_PORT);
+    return new BrokerAddress(parts.group(1) != null ? parts.group(1) : parts.group(2), port);
   }
 
   @Override

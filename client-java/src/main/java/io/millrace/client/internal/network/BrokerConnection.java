@@ -1,8 +1,7 @@
 package io.millrace.client.internal.network;
 
 import com.google.protobuf.Message;
-import io.millrace.client.ClientConfig;
-import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -13,41 +12,42 @@ import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.ResponseContext;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
-import io.netty.channel.ChannelFuture;
+import io.netty.channel.ChannelHandler;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.channel.ChannelOption;
+import io.netty.channel.ConnectTimeoutException;
 import io.netty.channel.EventLoop;
 import io.netty.util.concurrent.Future;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.HashMap;
+import java.net.ConnectException;
+import java.net.UnknownHostException;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The requests to one broker address and the connection that carries them, opened on demand and
- * again after a failure.
+ * The connection to one broker address. It opens on demand, matches responses to requests by
+ * correlation id, and reconnects with backoff. Requests fail as UNREACHABLE during the backoff.
  *
- * <p>Owns: the channel, the requests without an answer, the requests that wait for the greeting.
- * They are bounded by their senders: the producer by its memory, reader and admin by one request
- * each. A received frame is released here, after its answer was handled.
+ * <p>The number of pending requests is bounded by the callers, for example by the producer's
+ * memory.
  *
- * <p>Threads: everything happens on one event loop; send may be called from any thread.
- *
- * <p>Errors: while a failed connection waits for its next try, requests fail at once as UNREACHABLE
- * (not done). A connection on which no byte came for the whole timeout of a request, and for a
- * second, is closed, because behind it may be a machine that is gone. While a large answer arrives
- * over a slow link, requests outlive their timeouts: their answers are it, or wait behind it.
+ * <p>The getters may be called from any thread. Everything else runs on the event loop.
  */
 final class BrokerConnection {
 
   private static final Logger LOG = LoggerFactory.getLogger(BrokerConnection.class);
 
-  /** An answer that takes longer to arrive says that the link is slow. */
+  /** A response that takes longer than this to arrive indicates a slow network. */
   private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
+  /** Opens a channel that delivers frames to the handler. Tests supply one without a socket. */
+  interface Connector {
+    Future<Channel> connect(BrokerAddress address, EventLoop loop, ChannelHandler handler);
+  }
 
   private enum State {
     IDLE,
@@ -58,268 +58,158 @@ final class BrokerConnection {
   }
 
   private final BrokerAddress address;
-  private final ClientConfig config;
-  private final ClusterIdentity cluster;
+  private final ClientSettings config;
+  private final Handshake handshake;
   private final Connector connector;
   private final EventLoop loop;
+  private final FatalErrorHandler errors;
   private final Runnable onWritable;
-  private final Backoff backoff;
+  private final LivenessTracker liveness = new LivenessTracker();
 
-  private State state = State.IDLE;
+  /** Requests by correlation id, in send order. They are written once the handshake completes. */
+  private final Map<Integer, PendingRequest<?>> pending = new LinkedHashMap<>();
+
   private Channel channel;
-  private final Map<Integer, PendingRequest<?>> pending = new HashMap<>();
-  private final ArrayDeque<PendingRequest<?>> waiting = new ArrayDeque<>();
+  private int brokerId;
   private int nextCorrelation = 1;
   private int failures;
   private long notBeforeNanos;
-  private final LivenessTracker liveness = new LivenessTracker();
 
-  private volatile int brokerId;
+  private volatile State state = State.IDLE;
   private volatile int maxFrameBytes;
   private volatile boolean writable = true;
-  private volatile boolean ready;
-  private volatile String lastFailure = "not tried yet";
+  private volatile String lastFailure = "no response yet";
 
   BrokerConnection(
       BrokerAddress address,
-      ClientConfig config,
-      ClusterIdentity cluster,
+      ClientSettings config,
+      Handshake handshake,
       Connector connector,
       EventLoop loop,
+      FatalErrorHandler errors,
       Runnable onWritable) {
     this.address = address;
     this.config = config;
-    this.cluster = cluster;
+    this.handshake = handshake;
     this.connector = connector;
     this.loop = loop;
+    this.errors = errors;
     this.onWritable = onWritable;
-    this.backoff = new Backoff(config.reconnectBackoffMillis(), config.reconnectBackoffMaxMillis());
   }
 
   String lastFailure() {
-    return ready ? "connected" : lastFailure;
+    return isReady() ? "connected" : lastFailure;
   }
 
   boolean isReady() {
-    return ready;
+    return state == State.READY;
   }
 
-  /** Answers are owed and none came for so long: it may be paused, its machine gone, or busy. */
   boolean isSilent(long nanos) {
     return liveness.isSilentFor(nanos);
   }
 
-  /** False while more bytes wait for the socket than are useful. */
+  /** Returns false while the outbound buffer is full. */
   boolean isWritable() {
     return writable;
   }
 
-  /** What the broker takes at most, 0 before the greeting. */
   int maxFrameBytes() {
     return maxFrameBytes;
   }
 
   void send(PendingRequest<?> request) {
-    try {
-      loop.execute(() -> start(request));
-    } catch (RejectedExecutionException e) {
-      request.fail(new MillraceException(ErrorCode.CLIENT_CLOSED, "the client is closed"));
+    open();
+    if (state == State.IDLE || state == State.CLOSED) {
+      request.failConnection(address, lastFailure);
+      return;
+    }
+    register(request);
+    if (isReady()) {
+      write(request);
     }
   }
 
-  /** Connects when there is no connection and the pause after a failure is over; any thread. */
+  /** Starts connecting, unless already connected or backing off. */
   void open() {
-    try {
-      loop.execute(
-          () -> {
-            if (state == State.IDLE && (failures == 0 || Ticks.now() >= notBeforeNanos)) {
-              connect();
-            }
-          });
-    } catch (RejectedExecutionException e) {
-      LOG.trace("{} is not opened: the client is closed", address);
+    if (state == State.IDLE && Ticks.now() >= notBeforeNanos) {
+      state = State.CONNECTING;
+      Future<Channel> connecting = connector.connect(address, loop, new InboundHandler());
+      connecting.addListener(done -> errors.run(() -> connected(connecting)));
     }
   }
 
-  private void start(PendingRequest<?> request) {
-    request.startedNanos = Ticks.now();
-    switch (state) {
-      case CLOSED -> request.failConnection(address, lastFailure);
-      case READY -> write(request);
-      case CONNECTING, HANDSHAKING -> enqueue(request);
-      case IDLE -> {
-        if (failures > 0 && Ticks.now() < notBeforeNanos) {
-          request.failConnection(address, lastFailure);
-        } else {
-          enqueue(request);
-          connect();
-        }
-      }
-    }
-  }
-
-  private void enqueue(PendingRequest<?> request) {
-    waiting.add(request);
-    request.timeout =
-        loop.schedule(
-            () -> {
-              if (waiting.remove(request)) {
-                request.failConnection(
-                    address, "no connection within " + request.timeoutMillis + " ms");
-              }
-            },
-            request.timeoutMillis,
-            TimeUnit.MILLISECONDS);
-  }
-
-  private void connect() {
-    state = State.CONNECTING;
-    lastFailure = failures == 0 ? "no answer yet" : lastFailure;
-    try {
-      connector.connect(address, loop, new ConnectionHandler(this)).addListener(this::connected);
-    } catch (RuntimeException | Error e) {
-      // Such as a moment without a free thread: without this nobody would ever try again.
-      disconnected(Reasons.of(e));
-    }
-  }
-
-  private void connected(Future<? super Channel> connecting) {
+  private void connected(Future<Channel> connecting) {
     if (!connecting.isSuccess()) {
-      if (state == State.CONNECTING) {
-        disconnected(Reasons.of(connecting.cause()));
-      }
-      return;
-    }
-    Channel opened = (Channel) connecting.getNow();
-    if (state != State.CONNECTING) {
-      opened.close();
-      return;
-    }
-    channel = opened;
-    state = State.HANDSHAKING;
-    liveness.bytesRead();
-    try {
-      startHandshake(opened);
-    } catch (RuntimeException | Error e) {
-      close(opened, Reasons.of(e));
+      onError(connecting.cause());
+    } else if (state == State.CLOSED) {
+      connecting.getNow().close();
+    } else {
+      channel = connecting.getNow();
+      state = State.HANDSHAKING;
+      liveness.bytesRead();
+      int timeout = config.connectTimeoutMillis();
+      PendingRequest<HelloResponse> hello =
+          new PendingRequest<>(
+              Api.HELLO, handshake.request(config), null, timeout, 0, new HandshakeHandler());
+      register(hello);
+      write(hello);
     }
   }
 
-  private void startHandshake(Channel opened) {
-    PendingRequest<HelloResponse> request =
-        new PendingRequest<>(
-            Api.HELLO,
-            Handshake.request(config, cluster),
-            null,
-            config.connectTimeoutMillis(),
-            0,
-            new HandshakeHandler(opened));
-    request.startedNanos = Ticks.now();
-    write(request);
-  }
-
-  private final class HandshakeHandler implements ResponseHandler<HelloResponse> {
-    private final Channel target;
-
-    HandshakeHandler(Channel target) {
-      this.target = target;
-    }
-
-    @Override
-    public void onResponse(HelloResponse hello, ByteBuf payload) {
-      String error = Handshake.refusal(hello, cluster);
-      if (error != null) {
-        close(target, error);
-        return;
-      }
-      brokerId = hello.getBrokerId();
-      maxFrameBytes = hello.getMaxFrameBytes();
-      state = State.READY;
-      ready = true;
-      LOG.debug("connected to broker {} at {}", brokerId, address);
-      List<PendingRequest<?>> queued = new ArrayList<>(waiting);
-      waiting.clear();
-      for (PendingRequest<?> request : queued) {
-        request.timeout.cancel(false);
-        if (state == State.READY) {
-          write(request);
-        } else {
-          request.failConnection(address, lastFailure);
-        }
-      }
-    }
-
-    @Override
-    public void onFailure(MillraceException failure) {
-      close(target, "greeting failed: " + failure.getMessage());
-    }
-  }
-
-  private <R extends Message> void write(PendingRequest<R> request) {
-    if (request.expectedBroker != 0 && brokerId != 0 && request.expectedBroker != brokerId) {
-      request.failConnection(
-          address, "broker " + brokerId + " answers there, not " + request.expectedBroker);
-      return;
-    }
+  private void register(PendingRequest<?> request) {
     request.correlation = nextCorrelation++;
-    ByteBuf frame;
-    try {
-      request.timeout =
-          loop.schedule(() -> timedOut(request), request.timeoutMillis, TimeUnit.MILLISECONDS);
-      pending.put(request.correlation, request);
-      frame =
-          Frames.encode(
-              channel.alloc(),
-              request.api.kind(),
-              false,
-              request.correlation,
-              request.header,
-              request.takePayload());
-    } catch (RuntimeException e) {
-      LOG.error("encoding {} failed", request.api.kind(), e);
+    pending.put(request.correlation, request);
+    startTimer(request, TimeUnit.MILLISECONDS.toNanos(request.timeoutMillis));
+  }
+
+  private void startTimer(PendingRequest<?> request, long nanos) {
+    request.timeout =
+        loop.schedule(() -> errors.run(() -> timedOut(request)), nanos, TimeUnit.NANOSECONDS);
+  }
+
+  private void write(PendingRequest<?> request) {
+    if (request.expectedBroker != 0 && brokerId != 0 && request.expectedBroker != brokerId) {
       pending.remove(request.correlation);
-      request.fail(
-          new MillraceException(ErrorCode.INVALID_ARGUMENT, "request cannot be encoded", e));
-      return;
-    } catch (Error e) {
-      // Such as a moment without memory: whoever waits for the answer has to hear of it.
-      LOG.error("{} is not sent to {}", request.api.kind(), address, e);
-      pending.remove(request.correlation);
-      request.failConnection(address, e.toString());
+      request.failConnection(
+          address, "expected broker " + request.expectedBroker + " but found broker " + brokerId);
       return;
     }
+    ByteBuf frame =
+        Frames.encode(
+            channel.alloc(),
+            request.api.kind(),
+            false,
+            request.correlation,
+            request.header,
+            request.takePayload());
     liveness.requestSent();
-    ChannelFuture write = channel.writeAndFlush(frame);
-    request.write = write;
+    request.write = channel.writeAndFlush(frame);
   }
 
   private void timedOut(PendingRequest<?> request) {
-    if (!pending.containsKey(request.correlation)) {
+    if (request.write == null) {
+      pending.remove(request.correlation);
+      request.failConnection(address, "no connection within " + request.timeoutMillis + " ms");
       return;
     }
+    // A large fetch response may outlast its timeout on a slow network, and a retry would be no
+    // faster. Other requests still time out, because their callers may have to retry elsewhere.
     long remainingNanos = liveness.remainingNanos(request.timeoutMillis);
-    // What comes behind a large answer is not waited for: who asked may have to ask again in time.
-    boolean large = request.api == Api.FETCH;
-    if (large && remainingNanos > 0 && isResponseArrivingSlowly()) {
-      request.timeout =
-          loop.schedule(() -> timedOut(request), remainingNanos, TimeUnit.NANOSECONDS);
+    if (request.api == Api.FETCH && remainingNanos > 0 && isResponseArrivingSlowly()) {
+      startTimer(request, remainingNanos);
       return;
     }
     pending.remove(request.correlation);
     request.fail(
         new MillraceException(
             request.maybeSent() ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.UNREACHABLE,
-            "no answer to "
-                + request.api.kind()
-                + " from "
-                + address
-                + " within "
-                + request.timeoutMillis
-                + " ms"));
-    if (liveness.isDead(request.timeoutMillis) && channel != null) {
-      // What is still to be sent goes with it, or it would arrive behind what is sent again.
+            "no response to %s from %s within %s ms"
+                .formatted(request.api.kind(), address, request.timeoutMillis)));
+    if (channel != null && channel.isOpen() && liveness.isDead(request.timeoutMillis)) {
+      // Discard unsent bytes, which could otherwise arrive after the retried requests.
       channel.config().setOption(ChannelOption.SO_LINGER, 0);
-      close(channel, "silent for longer than " + request.timeoutMillis + " ms");
+      disconnect("no data received for " + request.timeoutMillis + " ms");
     }
   }
 
@@ -328,112 +218,155 @@ final class BrokerConnection {
         && channel.pipeline().get(FrameDecoder.class).pendingFrameBytes() > 0;
   }
 
-  void bytesRead(Channel from) {
-    if (from == channel) {
-      liveness.bytesRead();
-    }
-  }
-
-  void received(Channel from, Frame frame) {
-    if (from != channel) {
-      return;
-    }
-    if (!frame.isResponse()) {
-      close(channel, "it sent a request instead of a response");
-      return;
-    }
+  private void received(Frame frame) {
     PendingRequest<?> request = pending.get(frame.correlation());
-    if (request == null) {
+    if (!frame.isResponse()) {
+      disconnect("the broker sent a request instead of a response");
+    } else if (request == null || request.write == null) {
       liveness.responseRead(!pending.isEmpty());
     } else {
-      finish(request, frame);
+      complete(request, frame);
     }
   }
 
-  private <R extends Message> void finish(PendingRequest<R> request, Frame frame) {
-    R response;
-    BrokerErrorException error;
-    try {
-      response = frame.header(request.api.parser());
-      ResponseContext context = request.api.context().apply(response);
-      boolean rejected = context.hasError() && context.getError().getCode() != 0;
-      error = rejected ? new BrokerErrorException(context, address) : null;
-    } catch (RuntimeException | Error e) {
-      // Also a moment without memory: the request is still pending, and fails with the connection.
-      close(channel, "unreadable answer: " + Reasons.of(e));
-      return;
-    }
+  private <R extends Message> void complete(PendingRequest<R> request, Frame frame) {
+    // A malformed header throws here. The request is still pending and fails with the connection.
+    R response = frame.header(request.api.parser());
+    ResponseContext context = request.api.context().apply(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
     if (request.api != Api.HELLO) {
       failures = 0;
     }
-    if (error != null) {
-      request.fail(error);
+    if (context.getError().getCode() == 0) {
+      errors.run(() -> request.finish(response, frame.payload()));
     } else {
-      request.finish(response, frame.payload());
+      var error = new BrokerErrorException(context.getError(), context.getThrottleMillis());
+      errors.run(() -> request.fail(error));
     }
   }
 
-  void writabilityChanged(Channel from) {
-    if (from == channel) {
-      writable = from.isWritable();
-      if (writable) {
-        onWritable.run();
-      }
+  private void onError(Throwable cause) {
+    if (cause instanceof Error) {
+      errors.fatal(cause);
     }
+    disconnect(describe(cause));
   }
 
-  void closed(Channel from, String reason) {
-    if (from == channel) {
-      disconnected(reason);
+  private static String describe(Throwable cause) {
+    if (cause instanceof ConnectTimeoutException) {
+      return "connection timed out";
     }
+    if (cause instanceof UnknownHostException) {
+      return "unknown host";
+    }
+    if (cause instanceof ConnectException) {
+      return "connection refused";
+    }
+    return cause.getMessage() == null ? cause.toString() : cause.getMessage();
   }
 
-  private void close(Channel target, String reason) {
-    target.close();
-    if (target == channel) {
-      disconnected(reason);
-    }
-  }
-
-  private void disconnected(String reason) {
-    lastFailure = reason;
+  /** Closes the channel and fails all pending requests. */
+  private void disconnect(String reason) {
+    Channel closing = channel;
     channel = null;
-    ready = false;
+    if (closing != null) {
+      // Closing fails the unfinished writes, which tells the requests whether they were sent.
+      closing.close();
+    }
+    lastFailure = reason;
     liveness.reset();
     writable = true;
     if (state != State.CLOSED) {
       state = State.IDLE;
-      notBeforeNanos = Ticks.now() + backoff.nanos(failures);
-      failures++;
-      LOG.debug("connection to {} failed ({} in a row): {}", address, failures, reason);
+      notBeforeNanos = Ticks.now() + config.reconnectBackoff().nanos(failures++);
+      LOG.debug("Connection to {} failed ({} in a row): {}", address, failures, reason);
     }
-    List<PendingRequest<?>> failed = new ArrayList<>(pending.values());
+    List<PendingRequest<?>> failed = List.copyOf(pending.values());
     pending.clear();
-    failed.addAll(waiting);
-    waiting.clear();
-    failed.sort((a, b) -> Long.compare(a.startedNanos, b.startedNanos));
-    for (PendingRequest<?> request : failed) {
-      request.failConnection(address, reason);
-    }
+    failed.forEach(request -> errors.run(() -> request.failConnection(address, reason)));
     onWritable.run();
   }
 
-  /** Fails what is left; no request is taken afterwards. */
+  /** Fails pending requests and rejects new ones. */
   void shutdown(String reason) {
-    if (state == State.CLOSED) {
-      return;
-    }
     state = State.CLOSED;
-    Channel open = channel;
-    if (open != null) {
-      open.close();
-    }
-    disconnected(reason);
+    disconnect(reason);
   }
 
-  EventLoop loop() {
-    return loop;
+  private final class HandshakeHandler implements ResponseHandler<HelloResponse> {
+
+    @Override
+    public void onResponse(HelloResponse hello, ByteBuf payload) {
+      String error = handshake.verify(hello);
+      if (error != null) {
+        disconnect(error);
+        return;
+      }
+      brokerId = hello.getBrokerId();
+      maxFrameBytes = hello.getMaxFrameBytes();
+      state = State.READY;
+      liveness.reset();
+      LOG.debug("Connected to broker {} at {}", brokerId, address);
+      for (PendingRequest<?> request : List.copyOf(pending.values())) {
+        if (isReady()) {
+          write(request);
+        }
+      }
+    }
+
+    @Override
+    public void onFailure(MillraceException failure) {
+      if (state == State.HANDSHAKING) {
+        disconnect("handshake failed: " + failure.getMessage());
+      }
+    }
+  }
+
+  /** Handles the events of one channel, and ignores them once that channel has been replaced. */
+  private final class InboundHandler extends ChannelInboundHandlerAdapter {
+
+    @Override
+    public void channelRead(ChannelHandlerContext ctx, Object message) {
+      Frame frame = (Frame) message;
+      try {
+        if (ctx.channel() == channel) {
+          received(frame);
+        }
+      } finally {
+        frame.release();
+      }
+    }
+
+    @Override
+    public void channelReadComplete(ChannelHandlerContext ctx) {
+      if (ctx.channel() == channel) {
+        liveness.bytesRead();
+      }
+    }
+
+    @Override
+    public void channelWritabilityChanged(ChannelHandlerContext ctx) {
+      if (ctx.channel() == channel) {
+        writable = channel.isWritable();
+        if (writable) {
+          onWritable.run();
+        }
+      }
+    }
+
+    @Override
+    public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
+      if (ctx.channel() == channel) {
+        onError(cause);
+      }
+    }
+
+    @Override
+    public void channelInactive(ChannelHandlerContext ctx) {
+      if (ctx.channel() == channel) {
+        disconnect("closed by the broker");
+      }
+    }
   }
 }

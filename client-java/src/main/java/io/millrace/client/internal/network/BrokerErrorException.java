@@ -1,29 +1,25 @@
 package io.millrace.client.internal.network;
 
+import io.millrace.client.errors.RequestFailedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
-import io.millrace.protocol.message.ResponseContext;
 
-/** A broker answered a whole request with an error. */
+/**
+ * An error response from a broker, with its hints for a retry. Applications never see this type.
+ */
 public final class BrokerErrorException extends MillraceException {
 
   private static final long serialVersionUID = 1L;
 
+  private final transient ErrorInfo error;
   private final int throttleMillis;
-  private final transient LeaderHint leader;
 
-  BrokerErrorException(ResponseContext context, BrokerAddress from) {
-    super(
-        ErrorCode.of(context.getError().getCode()), describe(context) + " (said by " + from + ")");
-    this.throttleMillis = context.getThrottleMillis();
-    this.leader = context.getError().hasLeader() ? context.getError().getLeader() : null;
-  }
-
-  private static String describe(ResponseContext context) {
-    ErrorCode code = ErrorCode.of(context.getError().getCode());
-    String text = context.getError().getText();
-    return text.isBlank() ? code.advice() : text;
+  public BrokerErrorException(ErrorInfo error, int throttleMillis) {
+    super(ErrorCode.of(error.getCode()), error.getText());
+    this.error = error;
+    this.throttleMillis = throttleMillis;
   }
 
   public int throttleMillis() {
@@ -31,6 +27,11 @@ public final class BrokerErrorException extends MillraceException {
   }
 
   public LeaderHint leaderOrNull() {
-    return leader;
+    return error.hasLeader() ? error.getLeader() : null;
+  }
+
+  /** Returns the same error as a type of the public API. */
+  public MillraceException toPublic() {
+    return new RequestFailedException(code(), error.getText(), outcome(), null);
   }
 }

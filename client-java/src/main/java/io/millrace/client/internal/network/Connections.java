@@ -1,17 +1,13 @@
 package io.millrace.client.internal.network;
 
 import com.google.protobuf.Message;
-import io.millrace.client.ClientConfig;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
+import io.millrace.client.internal.util.FatalErrorHandler;
+import io.millrace.common.Outcome;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.util.concurrent.DefaultThreadFactory;
-import io.netty.util.concurrent.EventExecutor;
-import io.netty.util.concurrent.Future;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -19,41 +15,43 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * All connections of a client, one per broker address.
- *
- * <p>Owns: the event loops and the links. Threads: any. Errors: see {@link ResponseHandler}.
+ * A client's event loop and its connections, one per broker address. Connections open on demand.
+ * Thread-safe.
  */
 public final class Connections {
 
+  private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
   private static final long SHUTDOWN_MILLIS = 10_000;
 
-  private final ClientConfig config;
-  private final ClusterIdentity cluster = new ClusterIdentity();
-  private final MultiThreadIoEventLoopGroup loops;
+  private final ClientSettings config;
+  private final FatalErrorHandler errors;
+  private final Handshake handshake = new Handshake();
+  private final EventLoop loop;
   private final TcpConnector connector;
   private final Map<BrokerAddress, BrokerConnection> connections = new ConcurrentHashMap<>();
   private final List<Runnable> writableListeners = new CopyOnWriteArrayList<>();
   private volatile boolean closed;
 
-  public Connections(ClientConfig config) {
+  public Connections(ClientSettings config, FatalErrorHandler errors) {
     this.config = config;
-    this.loops =
-        new MultiThreadIoEventLoopGroup(
-            config.ioThreads(),
-            new DefaultThreadFactory("millrace-io-" + config.clientId(), true),
-            NioIoHandler.newFactory());
-    this.connector = new TcpConnector(config);
+    this.errors = errors;
+    ThreadFactory threads = new DefaultThreadFactory("millrace-io-" + config.clientId(), true);
+    this.loop = new MultiThreadIoEventLoopGroup(1, threads, NioIoHandler.newFactory()).next();
+    this.connector = new TcpConnector(config, errors);
   }
 
   /**
-   * Sends one request.
+   * Sends one request, without retries.
    *
-   * @param expectedBroker the id that must answer at this address, 0 = any
-   * @param payload taken over, may be null
+   * @param expectedBroker the broker id that must be at this address, or 0 for any
+   * @param payload released by this class; may be null
+   * @param timeoutMillis includes the time to connect
    */
   public <R extends Message> void send(
       BrokerAddress address,
@@ -65,43 +63,33 @@ public final class Connections {
       ResponseHandler<R> handler) {
     PendingRequest<R> request =
         new PendingRequest<>(api, header, payload, timeoutMillis, expectedBroker, handler);
-    if (closed) {
-      request.fail(closedError());
-      return;
-    }
-    connection(address).send(request);
+    execute(
+        () -> connection(address).send(request),
+        () -> request.fail(errors.closedError("the client is closed", Outcome.NOT_DONE)));
   }
 
-  /** Connects in the background, unless it is connected or failed a moment ago. */
+  /** Connects in the background, unless already connected or backing off after a failure. */
   public void open(BrokerAddress address) {
-    if (!closed) {
-      connection(address).open();
-    }
+    execute(() -> connection(address).open());
   }
 
   private BrokerConnection connection(BrokerAddress address) {
-    BrokerConnection connection = connections.get(address);
-    return connection != null ? connection : connections.computeIfAbsent(address, this::newLink);
-  }
-
-  private BrokerConnection newLink(BrokerAddress address) {
-    return new BrokerConnection(
+    Runnable onWritable = () -> writableListeners.forEach(Runnable::run);
+    return connections.computeIfAbsent(
         address,
-        config,
-        cluster,
-        connector,
-        (EventLoop) loops.next(),
-        () -> writableListeners.forEach(Runnable::run));
+        key -> new BrokerConnection(key, config, handshake, connector, loop, errors, onWritable));
   }
 
-  /** Closes connections to addresses that no broker has any more. */
+  /** Closes the connections to all other addresses. */
   public void retain(Collection<BrokerAddress> addresses) {
-    for (Map.Entry<BrokerAddress, BrokerConnection> e : connections.entrySet()) {
-      if (!addresses.contains(e.getKey()) && connections.remove(e.getKey(), e.getValue())) {
-        BrokerConnection connection = e.getValue();
-        connection.loop().execute(() -> connection.shutdown("no broker has this address any more"));
-      }
-    }
+    execute(
+        () -> {
+          for (BrokerAddress address : connections.keySet()) {
+            if (!addresses.contains(address)) {
+              connections.remove(address).shutdown("the address no longer belongs to a broker");
+            }
+          }
+        });
   }
 
   public boolean isReady(BrokerAddress address) {
@@ -109,7 +97,7 @@ public final class Connections {
     return connection != null && connection.isReady();
   }
 
-  /** Answers are owed there, and nothing was read for so long. */
+  /** Returns true if requests are pending and no response has arrived for the given time. */
   public boolean isSilent(BrokerAddress address, long nanos) {
     BrokerConnection connection = connections.get(address);
     return connection != null && connection.isSilent(nanos);
@@ -120,13 +108,13 @@ public final class Connections {
     return connection == null || connection.isWritable();
   }
 
-  /** What the broker there takes at most, 0 while unknown. */
+  /** Returns the broker's maximum request size, or 0 before the handshake. */
   public int maxFrameBytes(BrokerAddress address) {
     BrokerConnection connection = connections.get(address);
     return connection == null ? 0 : connection.maxFrameBytes();
   }
 
-  /** Why the last connection to each of these addresses failed. */
+  /** Returns the state or last error of each connection, for error messages. */
   public Map<String, String> failures(Collection<BrokerAddress> addresses) {
     Map<String, String> reasons = new TreeMap<>();
     for (BrokerAddress address : addresses) {
@@ -137,7 +125,7 @@ public final class Connections {
     return reasons;
   }
 
-  /** Called on an event loop when a connection takes bytes again, or ended. */
+  /** Adds a listener that runs on the event loop when a connection becomes writable or closes. */
   public void addWritableListener(Runnable listener) {
     writableListeners.add(listener);
   }
@@ -146,65 +134,42 @@ public final class Connections {
     writableListeners.remove(listener);
   }
 
-  public ClusterIdentity cluster() {
-    return cluster;
+  public EventLoop timer() {
+    return loop;
   }
 
-  /** For timers that must not block. */
-  public EventExecutor timer() {
-    return loops.next();
+  /** Like {@link #execute(Runnable)}, after a delay. */
+  public void schedule(Runnable task, long delayNanos) {
+    execute(() -> loop.schedule(() -> errors.run(task), delayNanos, TimeUnit.NANOSECONDS));
   }
 
-  /**
-   * Runs the task on an event loop after that time.
-   *
-   * @param onClosed told instead when the client is closed before: whoever waits for what the task
-   *     would have brought must hear of it
-   */
-  public void schedule(Runnable task, long delayNanos, Consumer<MillraceException> onClosed) {
-    EventLoop loop = (EventLoop) loops.next();
+  /** Runs a task on the event loop, unless the client closes first. Anything it throws is fatal. */
+  public void execute(Runnable task) {
+    execute(task, () -> LOG.trace("Dropping a task because the client is closed"));
+  }
+
+  private void execute(Runnable task, Runnable ifClosed) {
     try {
-      // On the loop, which cancels at its end what it has by then: a task that comes from another
-      // thread at that moment would neither run nor be cancelled.
-      loop.execute(
-          () -> {
-            if (closed) {
-              onClosed.accept(closedError());
-              return;
-            }
-            loop.schedule(task, delayNanos, TimeUnit.NANOSECONDS)
-                .addListener(
-                    done -> {
-                      if (done.isCancelled()) {
-                        onClosed.accept(closedError());
-                      }
-                    });
-          });
+      loop.execute(() -> errors.run(closed ? ifClosed : task));
     } catch (RejectedExecutionException e) {
-      onClosed.accept(closedError());
+      ifClosed.run();
     }
   }
 
-  private static MillraceException closedError() {
-    return new MillraceException(ErrorCode.CLIENT_CLOSED, "the client is closed");
-  }
-
-  /** Fails open requests and ends the event loops; returns when their threads have ended. */
-  public void close() {
-    closed = true;
+  /** Fails pending requests and waits for the event loop to terminate. */
+  public synchronized void close() {
+    if (closed) {
+      return;
+    }
+    // Queued, so that requests submitted earlier are still written, such as a final heartbeat.
+    loop.submit(() -> errors.run(this::closeConnections)).awaitUninterruptibly(SHUTDOWN_MILLIS);
     connector.close();
-    List<Future<?>> closing = new ArrayList<>();
-    for (BrokerConnection connection : connections.values()) {
-      if (!connection.loop().isShuttingDown()) {
-        closing.add(connection.loop().submit(() -> connection.shutdown("the client was closed")));
-      }
-    }
-    closing.forEach(f -> f.awaitUninterruptibly(SHUTDOWN_MILLIS));
-    loops.shutdownGracefully(0, SHUTDOWN_MILLIS, TimeUnit.MILLISECONDS);
-    try {
-      loops.awaitTermination(SHUTDOWN_MILLIS, TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
+    loop.shutdownGracefully(0, SHUTDOWN_MILLIS, TimeUnit.MILLISECONDS)
+        .awaitUninterruptibly(SHUTDOWN_MILLIS);
+  }
+
+  private void closeConnections() {
+    closed = true;
+    connections.values().forEach(connection -> connection.shutdown("the client was closed"));
   }
 }

@@ -1,19 +1,21 @@
 package io.millrace.client.internal.network;
 
-import io.millrace.client.ClientConfig;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.RequestContext;
 
-/** The greeting on a new connection: which protocol, which cluster. */
+/**
+ * The HELLO exchange that opens every connection. It checks the protocol version and pins the
+ * client to the cluster of the first broker that responds. Used only on the event loop.
+ */
 final class Handshake {
 
   private static final String CLIENT_NAME = "millrace-java 0.1";
   private static final int VERSION = 1;
 
-  private Handshake() {}
+  private String clusterId = "";
 
-  static HelloRequest request(ClientConfig config, ClusterIdentity cluster) {
+  HelloRequest request(ClientSettings config) {
     return HelloRequest.newBuilder()
         .setContext(
             RequestContext.newBuilder()
@@ -22,27 +24,22 @@ final class Handshake {
         .setClientName(CLIENT_NAME)
         .setMinVersion(VERSION)
         .setMaxVersion(VERSION)
-        .setClusterId(cluster.get())
+        .setClusterId(clusterId)
         .build();
   }
 
-  /** Why this broker cannot be talked to; null when it can. */
-  static String refusal(HelloResponse hello, ClusterIdentity cluster) {
+  /** Returns why the broker cannot be used, or null if it can. */
+  String verify(HelloResponse hello) {
     if (hello.getMinVersion() > VERSION || hello.getMaxVersion() < VERSION) {
-      return "it speaks protocol versions "
-          + hello.getMinVersion()
-          + " to "
-          + hello.getMaxVersion()
-          + ", this client "
-          + VERSION
-          + "; use matching releases";
+      return "the broker supports protocol versions %s to %s, not %s; use matching releases"
+          .formatted(hello.getMinVersion(), hello.getMaxVersion(), VERSION);
     }
-    if (!cluster.accept(hello.getClusterId())) {
-      return "it belongs to cluster "
-          + hello.getClusterId()
-          + ", this client to "
-          + cluster.get()
-          + "; correct the address";
+    if (clusterId.isEmpty()) {
+      clusterId = hello.getClusterId();
+    }
+    if (!hello.getClusterId().isEmpty() && !hello.getClusterId().equals(clusterId)) {
+      return "the broker belongs to cluster %s, not %s; correct the address"
+          .formatted(hello.getClusterId(), clusterId);
     }
     return null;
   }

@@ -7,8 +7,6 @@ import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelFuture;
 import io.netty.util.ReferenceCountUtil;
 import io.netty.util.concurrent.Future;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * A request from the call of send to its answer.
@@ -18,8 +16,6 @@ import org.slf4j.LoggerFactory;
  */
 final class PendingRequest<R extends Message> {
 
-  private static final Logger LOG = LoggerFactory.getLogger(PendingRequest.class);
-
   final Api<R> api;
   final Message header;
   final long timeoutMillis;
@@ -28,7 +24,7 @@ final class PendingRequest<R extends Message> {
   private ByteBuf payload;
 
   int correlation;
-  long startedNanos;
+
   Future<?> timeout;
 
   /** Null until handed to the channel. */
@@ -66,20 +62,12 @@ final class PendingRequest<R extends Message> {
 
   void finish(R response, ByteBuf body) {
     release();
-    try {
-      handler.onResponse(response, body);
-    } catch (RuntimeException | Error e) {
-      LOG.error("handling the answer to {} #{} failed", api.kind(), correlation, e);
-    }
+    handler.onResponse(response, body);
   }
 
   void fail(MillraceException failure) {
     release();
-    try {
-      handler.onFailure(failure);
-    } catch (RuntimeException | Error e) {
-      LOG.error("handling the failure of {} #{} failed", api.kind(), correlation, e);
-    }
+    handler.onFailure(failure);
   }
 
   /** With the outcome that follows from what was sent. */

@@ -1,10 +1,11 @@
 package io.millrace.client.internal.network;
 
-import io.millrace.client.ClientConfig;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
+import io.netty.channel.ChannelHandler;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoop;
@@ -28,15 +29,17 @@ import java.util.concurrent.TimeUnit;
  * <p>Threads: host names are resolved on a thread of their own, which lives while it is needed:
  * look-ups block, and event loops must not.
  */
-final class TcpConnector implements Connector {
+final class TcpConnector implements BrokerConnection.Connector {
 
   private static final int WRITE_LOW_BYTES = 1 << 20;
   private static final int WRITE_HIGH_BYTES = 4 << 20;
 
-  private final ClientConfig config;
+  private final ClientSettings config;
+  private final FatalErrorHandler errors;
   private final ThreadPoolExecutor resolver;
 
-  TcpConnector(ClientConfig config) {
+  TcpConnector(ClientSettings config, FatalErrorHandler errors) {
+    this.errors = errors;
     this.config = config;
     this.resolver =
         new ThreadPoolExecutor(
@@ -50,45 +53,29 @@ final class TcpConnector implements Connector {
   }
 
   @Override
-  public Future<Channel> connect(BrokerAddress address, EventLoop loop, ConnectionHandler handler) {
+  public Future<Channel> connect(BrokerAddress address, EventLoop loop, ChannelHandler handler) {
     Promise<Channel> promise = loop.newPromise();
-    byte[] literal = NetUtil.createByteArrayFromIpAddressString(address.host());
-    if (literal != null) {
-      try {
-        open(
-            new InetSocketAddress(InetAddress.getByAddress(literal), address.port()),
-            loop,
-            handler,
-            promise);
-      } catch (UnknownHostException e) {
-        promise.setFailure(e);
-      }
-      return promise;
-    }
-    try {
-      resolver.execute(() -> resolve(address, loop, handler, promise));
-    } catch (RejectedExecutionException e) {
-      promise.setFailure(e);
+    if (NetUtil.createByteArrayFromIpAddressString(address.host()) != null) {
+      resolve(address, loop, handler, promise); // An IP address resolves without blocking.
+    } else {
+      resolver.execute(() -> errors.run(() -> resolve(address, loop, handler, promise)));
     }
     return promise;
   }
 
   private void resolve(
-      BrokerAddress address, EventLoop loop, ConnectionHandler handler, Promise<Channel> promise) {
+      BrokerAddress address, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
     try {
       InetAddress resolved = InetAddress.getByName(address.host());
       open(new InetSocketAddress(resolved, address.port()), loop, handler, promise);
-    } catch (UnknownHostException | RuntimeException | Error e) {
-      // The event loop may have been closed meanwhile, or memory be short for a moment.
+    } catch (UnknownHostException | RejectedExecutionException e) {
+      // The event loop rejects the connection if the client was closed during the lookup.
       promise.tryFailure(e);
     }
   }
 
   private void open(
-      InetSocketAddress target,
-      EventLoop loop,
-      ConnectionHandler handler,
-      Promise<Channel> promise) {
+      InetSocketAddress target, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
     ChannelFuture connecting =
         new Bootstrap()
             .group(loop)

@@ -5,7 +5,7 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.errors.RequestFailedException;
-import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.util.Backoff;
@@ -19,6 +19,7 @@ import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,13 +59,8 @@ final class BatchOutcomes {
     sender.scheduler().throttle(attempt.broker, throttleMillis);
     if (response.getResultsCount() != attempt.batches.size()) {
       String text =
-          "broker "
-              + attempt.broker
-              + " gave "
-              + response.getResultsCount()
-              + " results for "
-              + attempt.batches.size()
-              + " batches";
+          "broker %s returned %s results for %s batches"
+              .formatted(attempt.broker, response.getResultsCount(), attempt.batches.size());
       for (ProducerBatch batch : attempt.batches) {
         attemptFailed(attempt, batch, ErrorCode.OUTCOME_UNKNOWN, text, null, 0);
       }
@@ -100,8 +96,7 @@ final class BatchOutcomes {
     if (batch.completed) {
       return;
     }
-    FsyncPolicy fsync = FsyncPolicy.of(result.getFsync());
-    // First: should memory be short for it, the batch is still undecided, and is sent again.
+    FsyncPolicy fsync = Conversions.fsync(result.getFsync());
     callbacks.execute(
         () ->
             batch.complete(result.getBaseOffset(), result.getTerm(), fsync, result.getDuplicate()));
@@ -153,13 +148,7 @@ final class BatchOutcomes {
               TimeUnit.MILLISECONDS.toNanos(throttleMillis));
       queue.waitUntil(Ticks.now() + wait);
     }
-    LOG.debug(
-        "{}-{} batch at sequence {} is sent again: {} {}",
-        batch.queue.topic(),
-        batch.queue.partition(),
-        batch.sequence,
-        code,
-        text);
+    LOG.debug("Retrying {} from sequence {}: {} {}", batch.queue, batch.sequence, code, text);
   }
 
   /**
@@ -175,33 +164,6 @@ final class BatchOutcomes {
         "broker " + oldLeader + " did not answer; broker " + newLeader + " leads now");
   }
 
-  /**
-   * Neither an answer nor a timeout was heard of, for instance because memory was short when it
-   * came. It would never be, and the partition would stop.
-   */
-  void lost(ProducerBatch batch) {
-    int broker = batch.attempt.broker;
-    LOG.warn("nothing was heard of a batch for {}, sent to broker {}", partition(batch), broker);
-    attemptFailed(
-        batch.attempt,
-        batch,
-        ErrorCode.REQUEST_TIMEOUT,
-        "nothing was heard of broker " + broker,
-        null,
-        0);
-  }
-
-  /** A batch that cannot be put together, for example for want of a codec's library. */
-  void unbuildable(ProducerBatch batch, Throwable cause) {
-    fail(
-        batch,
-        new RequestFailedException(
-            ErrorCode.INVALID_BATCH,
-            "the batch cannot be built: " + cause,
-            Outcome.NOT_DONE,
-            cause));
-  }
-
   /** True when another leader is known now than before. */
   private boolean applyLeaderHint(PartitionQueue queue, LeaderHint hint) {
     int before = sender.scheduler().leader(queue);
@@ -213,10 +175,6 @@ final class BatchOutcomes {
     return after != before;
   }
 
-  /**
-   * A topic or partition that one broker does not know may only be new to it; whether it is gone is
-   * for the metadata to say.
-   */
   /** Only a leader says so: looking for another one would not help. */
   private static boolean isBackpressure(ErrorCode code) {
     return code == ErrorCode.THROTTLED
@@ -224,6 +182,7 @@ final class BatchOutcomes {
         || code == ErrorCode.PARTITION_FULL;
   }
 
+  /** A broker may not know a new topic yet. Only the metadata decides that a topic was deleted. */
   private static boolean isRetriable(ErrorCode code) {
     return code.retriable()
         || code == ErrorCode.UNKNOWN_PRODUCER
@@ -236,13 +195,8 @@ final class BatchOutcomes {
   }
 
   private static MillraceException terminal(ProducerBatch batch, ErrorCode code, String text) {
-    String full =
-        (text == null || text.isBlank() ? code.advice() : text)
-            + " ("
-            + records(batch)
-            + " for "
-            + partition(batch)
-            + ")";
+    String reason = text.isBlank() ? code.advice() : text;
+    String full = "%s (%s for %s)".formatted(reason, records(batch), batch.queue);
     if (code == ErrorCode.RECORD_TOO_LARGE && !batch.maybeStored) {
       return new RecordTooLargeException(full);
     }
@@ -250,72 +204,43 @@ final class BatchOutcomes {
     return new RequestFailedException(code, full, outcome, null);
   }
 
-  /**
-   * The delivery timeout is over for a batch that is not under way. What people need stands first,
-   * up to the first semicolon.
-   */
+  /** Fails a batch whose delivery timeout has passed and that is not in flight. */
   void expired(ProducerBatch batch) {
-    String within = " within " + deliveryTimeoutMillis + " ms";
-    String were = batch.recordCount() == 1 ? " was" : " were";
-    String text;
-    if (batch.maybeStored) {
-      text =
-          records(batch)
-              + " for "
-              + partition(batch)
-              + were
-              + " sent, but not acknowledged"
-              + within;
-    } else if (metadata.view().broker(sender.scheduler().leader(batch.queue)) == null) {
-      text =
-          "no leader for "
-              + partition(batch)
-              + within
-              + "; "
-              + records(batch)
-              + were
-              + " not stored";
-    } else {
-      text =
-          records(batch) + " for " + partition(batch) + were + " not taken by any leader" + within;
-    }
+    boolean hasLeader = metadata.view().broker(sender.scheduler().leader(batch.queue)) != null;
+    String problem =
+        batch.maybeStored ? "no acknowledgement" : hasLeader ? "no write accepted" : "no leader";
+    String message =
+        "%s for %s within %s ms; %s %s"
+            .formatted(
+                problem,
+                batch.queue,
+                deliveryTimeoutMillis,
+                records(batch),
+                batch.maybeStored ? "possibly stored" : "not stored");
     String last = batch.queue.state.lastFailure();
     fail(
         batch,
         new DeliveryTimeoutException(
-            batch.maybeStored, last.isEmpty() ? text : text + "; last: " + last));
+            batch.maybeStored, last.isEmpty() ? message : message + "; last error: " + last));
   }
 
   private static String records(ProducerBatch batch) {
     return batch.recordCount() + (batch.recordCount() == 1 ? " record" : " records");
   }
 
-  private static String partition(ProducerBatch batch) {
-    return batch.queue.topic() + "-" + batch.queue.partition();
+  /**
+   * Fails every record of a topic, with an error for the record's outcome, and retires the route.
+   */
+  void failAll(TopicRoute route, MemoryBudget budget, Function<Outcome, MillraceException> error) {
+    MillraceException notSent = error.apply(Outcome.NOT_DONE);
+    route.retire().forEach(waiting -> failWaiting(waiting, budget, notSent));
+    for (PartitionQueue queue : route.queues()) {
+      queue.state.takeAll().forEach(batch -> fail(batch, error.apply(outcome(batch))));
+      queue.retire().forEach(batch -> fail(batch, notSent));
+    }
   }
 
-  void topicDeleted(ProducerBatch batch, String text) {
-    fail(
-        batch,
-        new UnknownTopicException(
-            ErrorCode.UNKNOWN_TOPIC, batch.queue.topic(), text, outcome(batch)));
-  }
-
-  void closed(ProducerBatch batch) {
-    Outcome outcome = outcome(batch);
-    fail(
-        batch,
-        new ClientClosedException(
-            "the producer was closed before "
-                + records(batch)
-                + " for "
-                + partition(batch)
-                + (batch.recordCount() == 1 ? " was" : " were")
-                + (outcome == Outcome.UNKNOWN ? " acknowledged" : " sent"),
-            outcome));
-  }
-
-  private void fail(ProducerBatch batch, MillraceException failure) {
+  void fail(ProducerBatch batch, MillraceException failure) {
     if (batch.completed) {
       return;
     }

@@ -6,13 +6,12 @@ import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Goes round the lanes that have anything to send: what is due goes out, what is too old ends, what
@@ -22,13 +21,8 @@ import org.slf4j.LoggerFactory;
  */
 final class BatchScheduler {
 
-  private static final Logger LOG = LoggerFactory.getLogger(BatchScheduler.class);
-
   /** An attempt without an answer for so long makes us ask who leads. */
   private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
-
-  /** Beyond the time for a connection and for an answer: then nobody tells of an attempt's end. */
-  private static final long LOST_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   /** Delivery timeouts are looked at so often. */
   private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
@@ -40,7 +34,6 @@ final class BatchScheduler {
   private final ProduceRequests requests;
   private final ProducerIdSource producerId;
   private final long deliveryTimeoutNanos;
-  private final long lostNanos;
 
   private final List<PartitionQueue> active = new ArrayList<>();
   private final Map<Integer, Long> throttledUntil = new HashMap<>();
@@ -62,8 +55,7 @@ final class BatchScheduler {
     this.outcomes = outcomes;
     this.requests = requests;
     this.producerId = producerId;
-    this.deliveryTimeoutNanos = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
-    this.lostNanos = TimeUnit.MILLISECONDS.toNanos(2L * config.requestTimeoutMillis()) + LOST_NANOS;
+    this.deliveryTimeoutNanos = config.deliveryTimeout().toNanos();
   }
 
   void add(PartitionQueue queue) {
@@ -86,6 +78,13 @@ final class BatchScheduler {
   /** Whether the last round missed a leader. */
   boolean needsMetadata() {
     return needsMetadata;
+  }
+
+  /** Fails the batches that have never been sent. */
+  void failUnsent(MillraceException error) {
+    for (PartitionQueue queue : active) {
+      queue.pollCreatedBefore(Ticks.NEVER).forEach(batch -> outcomes.fail(batch, error));
+    }
   }
 
   void removeIdle() {
@@ -169,7 +168,7 @@ final class BatchScheduler {
         continue;
       }
       needsMetadata = true;
-      queue.state.inFlightElsewhere(TopicView.NO_LEADER, now - lostNanos).forEach(outcomes::lost);
+
       int leader = leader(queue);
       if (metadata.view().broker(leader) != null) {
         queue
@@ -187,22 +186,15 @@ final class BatchScheduler {
     int leader = leader(queue);
     BrokerAddress address = metadata.view().broker(leader);
     if (address == null) {
-      state.blocked("no leader is known for " + queue.topic() + "-" + queue.partition());
+      state.blocked("no leader is known for " + queue);
       return false;
     }
     if (!context.connections().isWritable(address) || isThrottled(leader, now)) {
       return false;
     }
     state.updateLeader(leader);
-    ProducerBatch batch;
-    try {
-      batch = state.next(now, flushNanos, config.maxInFlightPerPartition(), producerId.get());
-    } catch (UnbuildableBatchException e) {
-      LOG.error(
-          "a batch for {}-{} cannot be built", queue.topic(), queue.partition(), e.getCause());
-      outcomes.unbuildable(e.batch(), e.getCause());
-      return true;
-    }
+    ProducerBatch batch =
+        state.next(now, flushNanos, config.maxInFlightPerPartition(), producerId.get());
     if (batch == null) {
       if (producerId.get() == SequenceState.NO_PRODUCER_ID && !producerId.failure().isEmpty()) {
         state.blocked(producerId.failure());

@@ -10,7 +10,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /**
@@ -80,7 +79,7 @@ final class PartitionQueue {
     this.config = config;
     this.budget = budget;
     this.onActive = onActive;
-    this.openMillis = Math.max(MAX_OPEN_MILLIS, config.lingerMillis());
+    this.openMillis = Math.max(MAX_OPEN_MILLIS, config.linger().toMillis());
   }
 
   String topic() {
@@ -106,7 +105,7 @@ final class PartitionQueue {
    * @param force take memory beyond the limit
    */
   synchronized AppendResult append(
-      ProducerRecord record,
+      ProducerRecord<byte[], byte[]> record,
       long recordBytes,
       long nowMillis,
       long sentNanos,
@@ -214,7 +213,12 @@ final class PartitionQueue {
     return left;
   }
 
+  @Override
+  public String toString() {
+    return topic + "-" + partition;
+  }
+
   private long lingerNanos() {
-    return TimeUnit.MILLISECONDS.toNanos(config.lingerMillis());
+    return config.linger().toNanos();
   }
 }

@@ -79,7 +79,7 @@ final class ProduceRequests {
   }
 
   private void send(int broker, BrokerAddress address, List<ProducerBatch> batches, long now) {
-    long timeout = config.requestTimeoutMillis();
+    long timeout = config.requestTimeout().toMillis();
     ByteBuffer[] payload = new ByteBuffer[batches.size()];
     ProduceRequest.Builder request = ProduceRequest.newBuilder();
     ProduceAttempt attempt = new ProduceAttempt(broker, batches, now, sender);

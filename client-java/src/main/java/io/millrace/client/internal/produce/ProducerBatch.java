@@ -1,13 +1,13 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchWriter;
 import java.nio.ByteBuffer;
-import java.util.Arrays;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -20,7 +20,9 @@ import java.util.concurrent.CompletableFuture;
  */
 final class ProducerBatch {
 
-  private static final int INITIAL_CAPACITY = 16;
+  /** Memory counted for each record in addition to its bytes: its future and callbacks. */
+  static final int RECORD_OVERHEAD_BYTES = 64;
+
   private static final long MIN_RESERVE_BYTES = 4 << 10;
   private static final long MAX_RESERVE_BYTES = 64 << 10;
 
@@ -30,10 +32,7 @@ final class ProducerBatch {
   private final MemoryBudget budget;
   private final BatchWriter writer;
 
-  @SuppressWarnings({"unchecked", "rawtypes"})
-  private CompletableFuture<RecordMetadata>[] futures = new CompletableFuture[INITIAL_CAPACITY];
-
-  private int count;
+  private final List<CompletableFuture<RecordMetadata>> futures = new ArrayList<>();
   private long neededBytes;
   private long reservedBytes;
 
@@ -70,7 +69,7 @@ final class ProducerBatch {
   }
 
   boolean hasSpaceFor(long recordBytes, int limitBytes) {
-    return count == 0 || writer.estimatedBytes() + recordBytes <= limitBytes;
+    return futures.isEmpty() || writer.estimatedBytes() + recordBytes <= limitBytes;
   }
 
   /**
@@ -79,7 +78,7 @@ final class ProducerBatch {
    * @param force for records that were counted before they came here
    */
   boolean reserve(long recordBytes, boolean force) {
-    long missing = neededBytes + recordBytes + ProducerConfig.RECORD_OVERHEAD_BYTES - reservedBytes;
+    long missing = neededBytes + recordBytes + RECORD_OVERHEAD_BYTES - reservedBytes;
     if (missing <= 0) {
       return true;
     }
@@ -99,26 +98,21 @@ final class ProducerBatch {
 
   /** False when there is no room in the batch. Memory was reserved before. */
   boolean tryAppend(
-      long timestampMillis, ProducerRecord record, CompletableFuture<RecordMetadata> future) {
+      long timestampMillis,
+      ProducerRecord<byte[], byte[]> record,
+      CompletableFuture<RecordMetadata> future) {
     int before = writer.estimatedBytes();
     if (!writer.tryAppend(timestampMillis, record.key(), record.value(), record.headers())) {
       return false;
     }
-    neededBytes += writer.estimatedBytes() - before + ProducerConfig.RECORD_OVERHEAD_BYTES;
-    if (count == futures.length) {
-      futures = Arrays.copyOf(futures, count * 2);
-    }
-    futures[count++] = future;
+    neededBytes += writer.estimatedBytes() - before + RECORD_OVERHEAD_BYTES;
+    futures.add(future);
     return true;
   }
 
   void build(long producerId, short epoch, int sequence) {
     this.sequence = sequence;
-    try {
-      built = writer.build(producerId, epoch, sequence);
-    } catch (RuntimeException | Error e) {
-      throw new UnbuildableBatchException(this, e);
-    }
+    built = writer.build(producerId, epoch, sequence);
   }
 
   int bytes() {
@@ -126,7 +120,7 @@ final class ProducerBatch {
   }
 
   int recordCount() {
-    return count;
+    return futures.size();
   }
 
   boolean inFlight() {
@@ -137,23 +131,17 @@ final class ProducerBatch {
   void complete(long baseOffset, long term, FsyncPolicy fsync, boolean duplicate) {
     String topic = queue.topic();
     int partition = queue.partition();
-    for (int i = 0; i < count; i++) {
-      futures[i].complete(
-          new RecordMetadata(topic, partition, baseOffset + i, term, fsync, duplicate));
+    for (int i = 0; i < futures.size(); i++) {
+      futures
+          .get(i)
+          .complete(new RecordMetadata(topic, partition, baseOffset + i, term, fsync, duplicate));
     }
-    free();
+    budget.release(reservedBytes);
   }
 
   /** Callback thread. */
   void fail(MillraceException failure) {
-    for (int i = 0; i < count; i++) {
-      futures[i].completeExceptionally(failure);
-    }
-    free();
-  }
-
-  private void free() {
-    futures = null;
+    futures.forEach(future -> future.completeExceptionally(failure));
     budget.release(reservedBytes);
   }
 }

@@ -1,9 +1,12 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.InitProducerIdRequest;
 import io.millrace.protocol.message.InitProducerIdResponse;
 
@@ -58,18 +61,14 @@ final class ProducerIdSource {
       return notBeforeNanos;
     }
     inFlight = true;
+    var request = InitProducerIdRequest.newBuilder().setProducerId(SequenceState.NO_PRODUCER_ID);
     metadata
-        .anyBroker()
-        .call(
+        .requests()
+        .toAnyBroker(
             Api.INIT_PRODUCER_ID,
-            wait ->
-                InitProducerIdRequest.newBuilder()
-                    .setContext(metadata.context(wait))
-                    .setProducerId(SequenceState.NO_PRODUCER_ID)
-                    .build(),
-            InitProducerIdResponse::getProducerId,
-            requestTimeoutMillis,
-            true)
+            Deadline.after(requestTimeoutMillis),
+            context -> request.setContext(context).build(),
+            InitProducerIdResponse::getProducerId)
         .whenComplete((fresh, error) -> sender.post(() -> onResult(fresh, error)));
     return Ticks.NEVER;
   }
@@ -83,6 +82,9 @@ final class ProducerIdSource {
     } else {
       notBeforeNanos = Ticks.now() + backoff.nanos(failures++);
       failure = "no producer id: " + error.getMessage();
+      if (error instanceof MillraceException e && RequestDriver.isPermanent(e)) {
+        sender.scheduler().failUnsent(e);
+      }
     }
   }
 }

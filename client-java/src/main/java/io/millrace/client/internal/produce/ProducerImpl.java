@@ -1,24 +1,24 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.errors.BufferFullException;
-import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.client.serialization.Serde;
 import io.millrace.common.Compression;
 import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchWriter;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /**
@@ -26,7 +26,7 @@ import java.util.function.Consumer;
  *
  * <p>Owns: the sender thread and the memory budget. Threads: see {@link Producer}.
  */
-public final class ProducerImpl implements Producer {
+public final class ProducerImpl<K, V> implements Producer<K, V> {
 
   /** What the sender may need to end after it was told to. */
   private static final long STOP_MILLIS = 10_000;
@@ -37,23 +37,29 @@ public final class ProducerImpl implements Producer {
   private final ProducerConfig config;
   private final MemoryBudget budget;
   private final Sender sender;
-  private final RecordAppender appender;
-  private final Consumer<ProducerImpl> onClose;
+  private final Serde<K> keySerde;
+  private final Serde<V> valueSerde;
+  private final Consumer<Producer<K, V>> onClose;
   private final CountDownLatch closeDone = new CountDownLatch(1);
-  private final Object closeLock = new Object();
-  private boolean closeBegun;
-  private volatile boolean closing;
+  private final AtomicBoolean closing = new AtomicBoolean();
 
   public ProducerImpl(
-      ClientContext context, ProducerConfig config, String name, Consumer<ProducerImpl> onClose) {
+      ClientContext context,
+      ProducerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      String name,
+      Consumer<Producer<K, V>> onClose) {
     this.context = context;
-    this.config = config;
+    this.config = Checks.notNull("config", config);
+    this.keySerde = Checks.notNull("keySerde", keySerde);
+    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
     checkCodec(config.compression());
     this.onClose = onClose;
     this.budget = new MemoryBudget(config.bufferBytes());
     Map<String, TopicRoute> routes = new ConcurrentHashMap<>();
     this.sender = new Sender(context, config, budget, routes, name);
-    this.appender = sender.appender();
+
     sender.start();
   }
 
@@ -64,7 +70,7 @@ public final class ProducerImpl implements Producer {
       probe.tryAppend(0, null, new byte[CODEC_PROBE_BYTES / 2], List.of());
       probe.build(0, (short) 0, 0);
     } catch (RuntimeException | LinkageError e) {
-      throw new InvalidArgumentException(
+      throw new IllegalArgumentException(
           "compression "
               + compression
               + " cannot be used here: "
@@ -74,48 +80,53 @@ public final class ProducerImpl implements Producer {
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> send(ProducerRecord record) {
-    Checks.notNull("record", record);
-    CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
+  public CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record) {
+    ProducerRecord<byte[], byte[]> serialized = serialize(record);
     try {
-      checkOpen();
-      appender.append(record, future);
+      return append(serialized);
     } catch (MillraceException e) {
-      future.completeExceptionally(e);
+      return CompletableFuture.failedFuture(e);
     }
-    return future;
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> sendBlocking(ProducerRecord record, long maxBlockMillis)
-      throws InterruptedException {
-    Checks.notNull("record", record);
-    Checks.atLeast("maxBlockMillis", maxBlockMillis, 0);
-    CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
-    boolean mayWait = !context.callbacks().onCallbackThread();
-    long left = mayWait ? TimeUnit.MILLISECONDS.toNanos(maxBlockMillis) : 0;
+  public CompletableFuture<RecordMetadata> sendBlocking(
+      ProducerRecord<K, V> record, Duration maxBlock) throws InterruptedException {
+    ProducerRecord<byte[], byte[]> serialized = serialize(record);
+    long remainingNanos = TimeUnit.MILLISECONDS.toNanos(Checks.millis("maxBlock", maxBlock, 0));
     while (true) {
       try {
-        checkOpen();
-        appender.append(record, future);
-        return future;
-      } catch (BufferFullException e) {
-        if (left <= 0) {
-          future.completeExceptionally(e);
-          return future;
-        }
-        left = budget.awaitFree(RecordAppender.memoryBytes(record), left);
+        return append(serialized);
       } catch (MillraceException e) {
-        future.completeExceptionally(e);
-        return future;
+        boolean mayWait = remainingNanos > 0 && !context.callbacks().onCallbackThread();
+        if (!(e instanceof BufferFullException && mayWait)) {
+          return CompletableFuture.failedFuture(e);
+        }
+        remainingNanos = budget.awaitFree(RecordAppender.memoryBytes(serialized), remainingNanos);
       }
     }
   }
 
-  private void checkOpen() {
-    if (closing) {
-      throw new ClientClosedException("the producer is closed", Outcome.NOT_DONE);
+  private ProducerRecord<byte[], byte[]> serialize(ProducerRecord<K, V> record) {
+    Checks.notNull("record", record);
+    byte[] key = keySerde.serialize(record.key());
+    byte[] value = valueSerde.serialize(record.value());
+    return new ProducerRecord<>(
+        record.topic(), record.partition(), key, value, record.headers(), record.timestampMillis());
+  }
+
+  private CompletableFuture<RecordMetadata> append(ProducerRecord<byte[], byte[]> record) {
+    if (closing.get()) {
+      throw sender.closedError();
     }
+    CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
+    try {
+      sender.appender().append(record, future);
+    } catch (Error e) {
+      context.fatal(e); // The open batch may be half written.
+      throw e;
+    }
+    return future;
   }
 
   @Override
@@ -152,22 +163,17 @@ public final class ProducerImpl implements Producer {
 
   @Override
   public void close() {
-    close(config.deliveryTimeoutMillis() + (long) config.requestTimeoutMillis());
+    close(config.deliveryTimeout().plus(config.requestTimeout()));
   }
 
   @Override
-  public void close(long timeoutMillis) {
-    Checks.atLeast("timeoutMillis", timeoutMillis, 0);
-    boolean first;
-    synchronized (closeLock) {
-      first = !closeBegun;
-      closeBegun = true;
-    }
-    if (!first) {
+  public void close(Duration timeout) {
+    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+    if (!closing.compareAndSet(false, true)) {
       awaitOtherClose(timeoutMillis);
       return;
     }
-    closing = true;
+
     budget.close();
     boolean interrupted = false;
     try {

@@ -1,11 +1,7 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.errors.BufferFullException;
-import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.InvalidArgumentException;
 import io.millrace.client.errors.RecordTooLargeException;
-import io.millrace.client.errors.RequestFailedException;
-import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
@@ -13,9 +9,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
-import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.BatchWriter;
@@ -51,11 +45,11 @@ final class RecordAppender {
   }
 
   /** Upper bound of the memory that the record takes while it is undecided. */
-  static long memoryBytes(ProducerRecord record) {
-    return recordBytes(record) + ProducerConfig.RECORD_OVERHEAD_BYTES;
+  static long memoryBytes(ProducerRecord<byte[], byte[]> record) {
+    return recordBytes(record) + ProducerBatch.RECORD_OVERHEAD_BYTES;
   }
 
-  private static long recordBytes(ProducerRecord record) {
+  private static long recordBytes(ProducerRecord<byte[], byte[]> record) {
     return BatchWriter.singleRecordBatchBytes(record.key(), record.value(), record.headers())
         - BatchHeader.SIZE;
   }
@@ -65,12 +59,12 @@ final class RecordAppender {
    *
    * @throws BufferFullException worth another try when memory has come free
    */
-  void append(ProducerRecord record, CompletableFuture<RecordMetadata> future) {
+  void append(ProducerRecord<byte[], byte[]> record, CompletableFuture<RecordMetadata> future) {
     long recordBytes = check(record);
     long nowMillis = System.currentTimeMillis();
     while (true) {
       if (sender.isFinished()) {
-        throw new ClientClosedException("the producer is closed", Outcome.NOT_DONE);
+        throw sender.closedError();
       }
       TopicRoute route = routes.get(record.topic());
       if (route == null) {
@@ -97,35 +91,23 @@ final class RecordAppender {
     }
   }
 
-  private long check(ProducerRecord record) {
-    if (record.topic() == null) {
-      Checks.topicName(null);
-    }
+  private long check(ProducerRecord<byte[], byte[]> record) {
+
     for (int i = 0; i < record.headers().size(); i++) {
       if (record.headers().get(i) == null) {
-        throw new InvalidArgumentException("header " + i + " is null; leave it out");
+        throw new IllegalArgumentException("header " + i + " is null; leave it out");
       }
     }
     Long timestamp = record.timestampMillis();
     if (timestamp != null) {
       long latest = System.currentTimeMillis() + BatchValidator.Limits.DAY_MILLIS;
-      if (timestamp < 0 || timestamp > latest) {
-        throw new InvalidArgumentException(
-            "the timestamp is "
-                + timestamp
-                + "; give milliseconds since the epoch, 0 to "
-                + latest
-                + " (a day ahead), or null for now");
-      }
+      Checks.between("timestampMillis", timestamp, 0, latest);
     }
     long bytes = recordBytes(record);
-    if (bytes + ProducerConfig.RECORD_OVERHEAD_BYTES > budget.limit()) {
+    if (bytes + ProducerBatch.RECORD_OVERHEAD_BYTES > budget.limit()) {
       throw new RecordTooLargeException(
-          "the record takes "
-              + bytes
-              + " bytes, the producer's whole memory is "
-              + budget.limit()
-              + "; raise bufferBytes, or send a smaller record");
+          "the record is %s bytes but the buffer holds only %s; increase bufferBytes"
+              .formatted(bytes, budget.limit()));
     }
     return bytes;
   }
@@ -148,16 +130,14 @@ final class RecordAppender {
   /** False: look again. */
   private boolean enqueue(
       TopicRoute route,
-      ProducerRecord record,
+      ProducerRecord<byte[], byte[]> record,
       long recordBytes,
       CompletableFuture<RecordMetadata> future) {
-    long memory = recordBytes + ProducerConfig.RECORD_OVERHEAD_BYTES;
+    long memory = recordBytes + ProducerBatch.RECORD_OVERHEAD_BYTES;
     if (!budget.tryReserve(memory)) {
       throw bufferFull();
     }
-    TopicRoute.Waits waits =
-        route.enqueue(new TopicRoute.Waiting(record, future, memory, Ticks.now()));
-    if (waits == TopicRoute.Waits.YES) {
+    if (route.enqueue(new TopicRoute.Waiting(record, future, memory, Ticks.now()))) {
       return true;
     }
     budget.release(memory);
@@ -166,7 +146,7 @@ final class RecordAppender {
 
   /** Of a record that waited for its topic; the sender has the route's lock. */
   void appendWaiting(TopicRoute route, TopicRoute.Resolved resolved, TopicRoute.Waiting waiting) {
-    ProducerRecord record = waiting.record();
+    ProducerRecord<byte[], byte[]> record = waiting.record();
     try {
       long waited = TimeUnit.NANOSECONDS.toMillis(Ticks.now() - waiting.sinceNanos());
       appendResolved(
@@ -181,18 +161,6 @@ final class RecordAppender {
       budget.release(waiting.memoryBytes());
     } catch (MillraceException e) {
       sender.outcomes().failWaiting(waiting, budget, e);
-    } catch (RuntimeException | Error e) {
-      // Such as a moment without memory; the records behind it must not wait for ever.
-      sender
-          .outcomes()
-          .failWaiting(
-              waiting,
-              budget,
-              new RequestFailedException(
-                  ErrorCode.INVALID_BATCH,
-                  "the record cannot be put into a batch: " + e,
-                  Outcome.UNKNOWN,
-                  e));
     }
   }
 
@@ -200,7 +168,7 @@ final class RecordAppender {
   private boolean appendResolved(
       TopicRoute route,
       TopicRoute.Resolved resolved,
-      ProducerRecord record,
+      ProducerRecord<byte[], byte[]> record,
       long recordBytes,
       long nowMillis,
       long sentNanos,
@@ -211,7 +179,10 @@ final class RecordAppender {
     boolean sticky = record.partition() == null && record.key() == null;
     int partition;
     if (record.partition() != null) {
-      partition = checkPartition(record, count);
+      partition = record.partition();
+      if (partition < 0 || partition >= count) {
+        throw resolved.view().partitionError(partition);
+      }
     } else if (record.key() != null) {
       partition = Murmur2.partition(record.key(), count);
     } else {
@@ -226,7 +197,7 @@ final class RecordAppender {
           return true;
         }
         case DONE_NEW_BATCH -> {
-          sender.batchDue(Ticks.now() + TimeUnit.MILLISECONDS.toNanos(config.lingerMillis()));
+          sender.batchDue(Ticks.now() + config.linger().toNanos());
           return true;
         }
         case DONE_CLOSED_BATCH -> {
@@ -255,44 +226,19 @@ final class RecordAppender {
     return now == null || now.partitions() < resolved.queues().length ? resolved.view() : now;
   }
 
-  private static int checkPartition(ProducerRecord record, int count) {
-    int partition = record.partition();
-    if (partition < 0 || partition >= count) {
-      throw new UnknownTopicException(
-          ErrorCode.UNKNOWN_PARTITION,
-          record.topic(),
-          "partition "
-              + partition
-              + " of topic '"
-              + record.topic()
-              + "' does not exist; it has partitions 0 to "
-              + (count - 1),
-          Outcome.NOT_DONE);
-    }
-    return partition;
-  }
-
   private static void checkSize(
-      TopicRoute.Resolved resolved, ProducerRecord record, long recordBytes) {
+      TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record, long recordBytes) {
     long limit = resolved.maxRecordBatchBytes();
     if (limit != 0 && recordBytes + BatchHeader.SIZE > limit) {
       throw new RecordTooLargeException(
-          "the record takes "
-              + recordBytes
-              + " bytes with its key and headers, topic '"
-              + record.topic()
-              + "' takes at most "
-              + resolved.view().maxRecordBytes()
-              + "; send a smaller record, or raise the topic's max record bytes");
+          "the record is %s bytes but topic '%s' accepts at most %s; send a smaller record"
+              .formatted(recordBytes, record.topic(), resolved.view().maxRecordBytes()));
     }
   }
 
   private BufferFullException bufferFull() {
     return new BufferFullException(
-        "the producer's memory of "
-            + budget.limit()
-            + " bytes is used up ("
-            + budget.used()
-            + "); send slower, use sendBlocking, or raise bufferBytes");
+        "the buffer is full (%s of %s bytes); use sendBlocking or increase bufferBytes"
+            .formatted(budget.used(), budget.limit()));
   }
 }

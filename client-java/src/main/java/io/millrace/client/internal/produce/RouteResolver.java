@@ -8,11 +8,12 @@ import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Topics that are not known yet, and topics that are gone.
@@ -21,7 +22,6 @@ import java.util.concurrent.TimeUnit;
  */
 final class RouteResolver {
 
-  private final ClientContext context;
   private final ProducerConfig config;
   private final MetadataCache metadata;
   private final MemoryBudget budget;
@@ -43,7 +43,7 @@ final class RouteResolver {
       Map<String, TopicRoute> routes,
       BatchOutcomes outcomes,
       RecordAppender appender) {
-    this.context = context;
+
     this.config = config;
     this.metadata = context.metadata();
     this.budget = budget;
@@ -80,8 +80,14 @@ final class RouteResolver {
             budget,
             (resolved, waiting) -> appender.appendWaiting(route, resolved, waiting));
         i.remove();
-      } else if (isUnknown(route)) {
-        fail(route, "topic '" + route.topic() + "' does not exist; create it, or correct the name");
+        continue;
+      }
+      long since = route.oldestNanos();
+      MillraceException error =
+          since == Ticks.NEVER ? null : metadata.topicError(route.topic(), since);
+      if (error != null) {
+        routes.remove(route.topic(), route);
+        outcomes.failAll(route, budget, outcome -> error);
         i.remove();
       } else {
         metadata.want(route.topic());
@@ -94,26 +100,13 @@ final class RouteResolver {
     }
   }
 
-  private boolean isUnknown(TopicRoute route) {
-    long enough = TimeUnit.MILLISECONDS.toNanos(context.config().unknownTopicMillis());
-    long oldest = route.oldestNanos();
-    return oldest != Ticks.NEVER && metadata.saidUnknownNanos(route.topic()) >= oldest + enough;
-  }
-
   private void expire(TopicRoute route, long now) {
-    long timeout = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
+    long timeout = config.deliveryTimeout().toNanos();
     for (TopicRoute.Waiting late : route.waitingSinceBefore(now - timeout)) {
-      outcomes.failWaiting(
-          late,
-          budget,
-          new DeliveryTimeoutException(
-              false,
-              "nothing is known of topic '"
-                  + route.topic()
-                  + "' after "
-                  + config.deliveryTimeoutMillis()
-                  + " ms; brokers: "
-                  + metadata.failures()));
+      String message =
+          "no metadata for topic '%s' within %s ms; brokers: %s"
+              .formatted(route.topic(), config.deliveryTimeout().toMillis(), metadata.failures());
+      outcomes.failWaiting(late, budget, new DeliveryTimeoutException(false, message));
     }
   }
 
@@ -151,18 +144,12 @@ final class RouteResolver {
     }
   }
 
-  private void fail(TopicRoute route, String text) {
+  private void fail(TopicRoute route, String message) {
     routes.remove(route.topic(), route);
-    UnknownTopicException failure = new UnknownTopicException(route.topic(), text);
-    for (TopicRoute.Waiting waiting : route.retire()) {
-      outcomes.failWaiting(waiting, budget, failure);
-    }
-    TopicRoute.Resolved resolved = route.resolved();
-    if (resolved != null) {
-      for (PartitionQueue queue : resolved.queues()) {
-        queue.state.takeAll().forEach(batch -> outcomes.topicDeleted(batch, text));
-        queue.retire().forEach(batch -> outcomes.topicDeleted(batch, text));
-      }
-    }
+    outcomes.failAll(
+        route,
+        budget,
+        outcome ->
+            new UnknownTopicException(ErrorCode.UNKNOWN_TOPIC, route.topic(), message, outcome));
   }
 }

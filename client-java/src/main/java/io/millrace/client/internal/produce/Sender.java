@@ -4,9 +4,9 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.common.Outcome;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -15,8 +15,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * The thread that sends a producer's batches: it closes them, gives them sequences, groups them by
@@ -30,8 +28,6 @@ import org.slf4j.LoggerFactory;
  * event loop.
  */
 final class Sender implements Runnable {
-
-  private static final Logger LOG = LoggerFactory.getLogger(Sender.class);
 
   private static final long MAX_SLEEP_NANOS = TimeUnit.SECONDS.toNanos(1);
 
@@ -78,12 +74,14 @@ final class Sender implements Runnable {
     this.metadata = context.metadata();
     this.budget = budget;
     this.routes = routes;
-    this.deliveryTimeoutNanos = TimeUnit.MILLISECONDS.toNanos(config.deliveryTimeoutMillis());
-    Backoff backoff = new Backoff(config.retryBackoffMillis(), config.retryBackoffMaxMillis());
+    this.deliveryTimeoutNanos = config.deliveryTimeout().toNanos();
+    Backoff backoff =
+        new Backoff(config.retryBackoff().toMillis(), config.retryBackoffMax().toMillis());
     this.outcomes =
         new BatchOutcomes(
-            this, metadata, context.callbacks(), backoff, config.deliveryTimeoutMillis());
-    this.producerId = new ProducerIdSource(this, metadata, backoff, config.requestTimeoutMillis());
+            this, metadata, context.callbacks(), backoff, config.deliveryTimeout().toMillis());
+    this.producerId =
+        new ProducerIdSource(this, metadata, backoff, config.requestTimeout().toMillis());
     this.scheduler =
         new BatchScheduler(
             context, config, outcomes, new ProduceRequests(this, context, config), producerId);
@@ -111,6 +109,10 @@ final class Sender implements Runnable {
 
   ProducerIdSource producerId() {
     return producerId;
+  }
+
+  ClientClosedException closedError() {
+    return context.closedError("producer");
   }
 
   boolean isFinished() {
@@ -180,25 +182,17 @@ final class Sender implements Runnable {
     Runnable wakeup = this::wake;
     metadata.addListener(wakeup);
     context.connections().addWritableListener(wakeup);
-    try {
-      while (!stop) {
-        woken.set(false);
-        sleepsUntilNanos = Ticks.NEVER;
-        sleep(stepOrLog());
-      }
-    } finally {
-      metadata.removeListener(wakeup);
-      context.connections().removeWritableListener(wakeup);
-      finish();
-    }
+    context.errors().run(this::loop);
+    metadata.removeListener(wakeup);
+    context.connections().removeWritableListener(wakeup);
+    context.errors().run(this::finish);
   }
 
-  private long stepOrLog() {
-    try {
-      return step();
-    } catch (RuntimeException | Error e) {
-      LOG.error("a round of sending failed; going on with the next", e);
-      return Ticks.now() + METADATA_RETRY_NANOS;
+  private void loop() {
+    while (!stop && !context.errors().hasFailed()) {
+      woken.set(false);
+      sleepsUntilNanos = Ticks.NEVER;
+      sleep(step());
     }
   }
 
@@ -270,27 +264,15 @@ final class Sender implements Runnable {
         });
   }
 
-  /** No record may be left in a lane or route without an answer. */
+  /** Fails every remaining record, so that no future is left incomplete. */
   private void finish() {
     finished = true;
-    runEvents();
+    FatalErrorHandler errors = context.errors();
+    errors.run(this::runEvents);
     for (TopicRoute route : List.copyOf(routes.values())) {
-      ClientClosedException failure =
-          new ClientClosedException(
-              "the producer was closed before topic '" + route.topic() + "' was known",
-              Outcome.NOT_DONE);
-      for (TopicRoute.Waiting waiting : route.retire()) {
-        outcomes.failWaiting(waiting, budget, failure);
-      }
-      TopicRoute.Resolved resolved = route.resolved();
-      if (resolved != null) {
-        for (PartitionQueue queue : resolved.queues()) {
-          queue.state.takeAll().forEach(outcomes::closed);
-          queue.retire().forEach(outcomes::closed);
-        }
-      }
+      String message = "the producer was closed while sending to topic '" + route.topic() + "'";
+      outcomes.failAll(route, budget, outcome -> errors.closedError(message, outcome));
     }
-    runEvents();
     flushes.forEach(ticket -> ticket.completed().countDown());
   }
 }

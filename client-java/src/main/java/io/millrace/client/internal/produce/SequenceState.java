@@ -143,11 +143,12 @@ final class SequenceState {
     if (batch == null) {
       return null;
     }
-    // If this throws, the batch has used no sequence; the caller ends it.
+    // Added first, so that the sender finds and fails the batch if building it throws.
+    unresolved.addLast(batch);
     batch.build(producerId, EPOCH, nextSequence);
     batch.index = nextIndex++;
     nextSequence = nextSequence + batch.recordCount() & SEQUENCE_MASK;
-    unresolved.addLast(batch);
+
     return batch;
   }
 

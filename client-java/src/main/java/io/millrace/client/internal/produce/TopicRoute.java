@@ -14,6 +14,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.IntStream;
 
 /**
  * Where the records of one topic go. Until the topic is known they wait here, in order.
@@ -38,7 +39,7 @@ final class TopicRoute {
   }
 
   record Waiting(
-      ProducerRecord record,
+      ProducerRecord<byte[], byte[]> record,
       CompletableFuture<RecordMetadata> future,
       long memoryBytes,
       long sinceNanos) {}
@@ -50,11 +51,7 @@ final class TopicRoute {
   private volatile boolean retired;
   private volatile Resolved resolved;
 
-  /**
-   * While records are appended, and after that has failed: their lanes have begun to count, and a
-   * second lane of a partition would use the same sequence numbers for other records.
-   */
-  private Resolved resolving;
+  private PartitionQueue[] queues = {};
 
   private volatile int sticky = -1;
 
@@ -82,24 +79,21 @@ final class TopicRoute {
     return resolved;
   }
 
-  enum Waits {
-    YES,
-    /** The topic became known meanwhile: append there. */
-    KNOWN,
-    RETIRED
+  /**
+   * Returns the partition queues, which are empty until the topic is resolved. Sender thread only.
+   */
+  PartitionQueue[] queues() {
+    return queues;
   }
 
   /** Any thread. The memory is reserved already. */
-  synchronized Waits enqueue(Waiting record) {
+  synchronized boolean enqueue(Waiting record) {
     // Asked under the lock: a route that the sweep did not see was made before it began.
-    if (retired || finished.getAsBoolean()) {
-      return Waits.RETIRED;
-    }
-    if (resolved != null) {
-      return Waits.KNOWN;
+    if (retired || resolved != null || finished.getAsBoolean()) {
+      return false;
     }
     waiting.addLast(record);
-    return Waits.YES;
+    return true;
   }
 
   /**
@@ -117,15 +111,14 @@ final class TopicRoute {
       long maxBytes = (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
       batchBytes = (int) Math.max(MIN_BATCH_BYTES, Math.min(batchBytes, maxBytes));
     }
-    if (resolving == null || !resolving.view().id().equals(view.id())) {
-      PartitionQueue[] queues = new PartitionQueue[view.partitions()];
-      for (int p = 0; p < queues.length; p++) {
-        queues[p] = new PartitionQueue(topic, view.id(), p, batchBytes, config, budget, onActive);
-      }
-      resolving = new Resolved(view, queues);
+    queues = new PartitionQueue[view.partitions()];
+    for (int p = 0; p < queues.length; p++) {
+      queues[p] = new PartitionQueue(topic, view.id(), p, batchBytes, config, budget, onActive);
     }
+    Resolved resolving = new Resolved(view, queues);
     while (!waiting.isEmpty()) {
-      append.accept(resolving, waiting.pollFirst());
+      append.accept(resolving, waiting.peekFirst());
+      waiting.removeFirst();
     }
     resolved = resolving;
   }
@@ -175,24 +168,14 @@ final class TopicRoute {
       return sticky;
     }
     int count = now.partitions();
-    int withLeader = 0;
-    for (int p = 0; p < count; p++) {
-      if (p != from && now.leader(p) != TopicView.NO_LEADER) {
-        withLeader++;
-      }
-    }
-    ThreadLocalRandom random = ThreadLocalRandom.current();
-    if (withLeader == 0) {
-      boolean stay = from >= 0 && (count == 1 || now.leader(from) != TopicView.NO_LEADER);
-      sticky = stay ? from : random.nextInt(count);
-    } else {
-      int choice = random.nextInt(withLeader);
-      for (int p = 0; p < count; p++) {
-        if (p != from && now.leader(p) != TopicView.NO_LEADER && choice-- == 0) {
-          sticky = p;
-          break;
-        }
-      }
+    int[] others =
+        IntStream.range(0, count)
+            .filter(p -> p != from && now.leader(p) != TopicView.NO_LEADER)
+            .toArray();
+    if (others.length > 0) {
+      sticky = others[ThreadLocalRandom.current().nextInt(others.length)];
+    } else if (from < 0 || now.leader(from) == TopicView.NO_LEADER) {
+      sticky = ThreadLocalRandom.current().nextInt(count);
     }
     return sticky;
   }

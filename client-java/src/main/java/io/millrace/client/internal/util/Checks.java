@@ -1,95 +1,110 @@
 package io.millrace.client.internal.util;
 
-import io.millrace.client.errors.InvalidArgumentException;
+import java.time.Duration;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Argument checks whose text names the value, the limit and what to do. */
+/**
+ * Argument checks. Each throws an {@link IllegalArgumentException} with the value and the limit.
+ */
 public final class Checks {
 
-  /** Longest topic name; the broker has the same limit. */
+  /** Maximum length of a topic or group name. The broker enforces the same limit. */
   public static final int MAX_TOPIC_NAME = 249;
+
+  /**
+   * About 100 years. Longer durations are clamped, so that nanosecond deadlines cannot overflow.
+   */
+  private static final Duration FOREVER = Duration.ofDays(36_500);
+
+  private static final Pattern ILLEGAL_CHARACTER = Pattern.compile("[^a-zA-Z0-9._-]");
 
   private Checks() {}
 
-  public static void atLeast(String name, long value, long least) {
-    if (value < least) {
-      throw new InvalidArgumentException(
-          name + " is " + value + "; set it to " + least + " or more");
+  public static void atLeast(String name, long value, long min) {
+    if (value < min) {
+      throw invalid(name, value, min + " or more");
     }
   }
 
-  public static void between(String name, long value, long least, long most) {
-    if (value < least || value > most) {
-      throw new InvalidArgumentException(
-          name + " is " + value + "; set it to a value from " + least + " to " + most);
+  public static void between(String name, long value, long min, long max) {
+    if (value < min || value > max) {
+      throw invalid(name, value, "a value from " + min + " to " + max);
     }
+  }
+
+  /** Checks the lower bound of a duration and returns it in milliseconds. */
+  public static long millis(String name, Duration value, long minMillis) {
+    long millis = toMillis(name, value);
+    if (millis < minMillis) {
+      throw invalid(name, millis + " ms", minMillis + " ms or more");
+    }
+    return millis;
+  }
+
+  /** Checks both bounds of a duration and returns it in milliseconds. */
+  public static long millis(String name, Duration value, long minMillis, long maxMillis) {
+    long millis = toMillis(name, value);
+    if (millis < minMillis || millis > maxMillis) {
+      throw invalid(name, millis + " ms", "a value from " + minMillis + " to " + maxMillis + " ms");
+    }
+    return millis;
+  }
+
+  private static long toMillis(String name, Duration value) {
+    return (notNull(name, value).compareTo(FOREVER) > 0 ? FOREVER : value).toMillis();
   }
 
   public static void notNegative(String name, double value) {
     if (!(value >= 0)) {
-      throw new InvalidArgumentException(name + " is " + value + "; set it to 0 or more");
+      throw invalid(name, value, "0 or more");
     }
   }
 
   public static void share(String name, double value) {
     if (!(value >= 0 && value <= 1)) {
-      throw new InvalidArgumentException(name + " is " + value + "; set it to a value from 0 to 1");
+      throw invalid(name, value, "a value from 0 to 1");
     }
   }
 
   public static <T> T notNull(String name, T value) {
     if (value == null) {
-      throw new InvalidArgumentException(name + " is null; give a value");
+      throw new IllegalArgumentException(name + " is null");
     }
     return value;
   }
 
-  /** The rules of topic names, since retry topics are named after the group. */
-  public static String groupName(String group) {
-    try {
-      return topicName(group);
-    } catch (InvalidArgumentException e) {
-      String text = e.getMessage();
-      String prefix = e.code() + ": ";
-      throw new InvalidArgumentException(
-          "group name: " + (text.startsWith(prefix) ? text.substring(prefix.length()) : text));
-    }
+  /** Group names follow the rules for topics, because dead-letter topics are named after groups. */
+  public static String groupName(String name) {
+    return name("group name", name);
   }
 
   public static String topicName(String name) {
+    return name("topic name", name);
+  }
+
+  private static String name(String kind, String name) {
     if (name == null || name.isEmpty()) {
-      throw new InvalidArgumentException("the topic name is empty; give a name");
+      throw new IllegalArgumentException("the " + kind + " is empty");
     }
     if (name.length() > MAX_TOPIC_NAME) {
-      throw new InvalidArgumentException(
-          "the topic name has "
-              + name.length()
-              + " characters; shorten it to at most "
-              + MAX_TOPIC_NAME);
+      throw new IllegalArgumentException(
+          "the %s has %s characters; the limit is %s"
+              .formatted(kind, name.length(), MAX_TOPIC_NAME));
     }
-    for (int i = 0; i < name.length(); i++) {
-      char c = name.charAt(i);
-      boolean legal =
-          c >= 'a' && c <= 'z'
-              || c >= 'A' && c <= 'Z'
-              || c >= '0' && c <= '9'
-              || c == '.'
-              || c == '_'
-              || c == '-';
-      if (!legal) {
-        throw new InvalidArgumentException(
-            "the topic name '"
-                + name
-                + "' holds '"
-                + c
-                + "' at position "
-                + i
-                + "; use only letters a-z, A-Z, digits, '.', '_' and '-'");
-      }
+    Matcher illegal = ILLEGAL_CHARACTER.matcher(name);
+    if (illegal.find()) {
+      throw new IllegalArgumentException(
+          "the %s '%s' contains '%s'; use only letters a-z, A-Z, digits, '.', '_' and '-'"
+              .formatted(kind, name, illegal.group()));
     }
     if (name.equals(".") || name.equals("..")) {
-      throw new InvalidArgumentException(
-          "the topic name '" + name + "' is reserved; choose another");
+      throw new IllegalArgumentException("the " + kind + " '" + name + "' is reserved");
     }
     return name;
+  }
+
+  static IllegalArgumentException invalid(String name, Object value, String expected) {
+    return new IllegalArgumentException(name + " is " + value + "; set it to " + expected);
   }
 }

@@ -3,9 +3,9 @@ package io.millrace.client.internal.fetch;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.Compression;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchWriter;
 import java.util.ArrayList;
 import java.util.List;

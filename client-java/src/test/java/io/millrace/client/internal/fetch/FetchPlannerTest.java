@@ -3,12 +3,12 @@ package io.millrace.client.internal.fetch;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.ArrayList;

@@ -2,8 +2,8 @@ package io.millrace.client.internal.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;

@@ -2,8 +2,8 @@ package io.millrace.client.internal.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.TopicPartition;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.TopicPartition;
 import java.nio.ByteBuffer;
 import org.junit.jupiter.api.Test;
 

@@ -3,6 +3,7 @@ package io.millrace.client.internal.group;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
+import io.millrace.client.Records;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
@@ -57,13 +58,13 @@ class HeartbeatsTest {
   @Test
   void theNextHeartbeatGoesOutAfterAnAnswerThatCouldNotBeTaken() {
     FakeCluster cluster = new FakeCluster(1);
-    ClientConfig config = new ClientConfig(cluster.bootstrap());
-    Connections connections = new Connections(config);
-    MetadataCache metadata = new MetadataCache(config, connections);
-    CallbackExecutor callbacks = new CallbackExecutor("test");
+    ClientConfig config = ClientConfig.of(cluster.bootstrap());
+    ClientContext context = new ClientContext(Records.settings(config), () -> {});
+    Connections connections = context.connections();
+    MetadataCache metadata = context.metadata();
+    CallbackExecutor callbacks = context.callbacks();
     Member member = new Member();
-    Heartbeats heartbeats =
-        new Heartbeats(new ClientContext(config, connections, metadata, callbacks), member);
+    Heartbeats heartbeats = new Heartbeats(context, member);
     heartbeats.start();
     await().until(() -> member.answers.get() >= 3);
     // Else it would say that it holds what it never began with.

@@ -5,19 +5,17 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.Message;
 import io.millrace.client.ClientConfig;
+import io.millrace.client.Records;
+import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.MetadataRequest;
-import io.millrace.protocol.message.MetadataResponse;
-import io.netty.buffer.AbstractByteBufAllocator;
 import io.netty.buffer.ByteBuf;
-import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.embedded.EmbeddedChannel;
 import java.util.ArrayList;
@@ -38,13 +36,14 @@ class BrokerConnectionTest {
   private final BrokerConnection connection =
       new BrokerConnection(
           new BrokerAddress("localhost", 1),
-          ClientConfig.of("localhost:1"),
-          new ClusterIdentity(),
+          Records.settings(ClientConfig.of("localhost:1")),
+          new Handshake(),
           (address, loop, handler) -> {
             channel.pipeline().addLast(new FrameDecoder(() -> 1 << 20)).addLast(handler);
             return loop.newSucceededFuture(channel);
           },
           channel.eventLoop(),
+          new FatalErrorHandler(error -> this.outcomes.add("fatal " + error)),
           () -> {});
 
   /** What became of the requests, in this order. */
@@ -135,38 +134,6 @@ class BrokerConnectionTest {
     assertThat(channel.isOpen()).isTrue();
   }
 
-  /**
-   * A fetch, a heartbeat or a batch that nobody hears of again would stop its consumer for good.
-   */
-  @Test
-  void aRequestThatFindsNoMemoryFailsAndCanBeSentAgain() {
-    ByteBufAllocator memory = channel.alloc();
-    channel
-        .config()
-        .setAllocator(
-            new AbstractByteBufAllocator(true) {
-              @Override
-              protected ByteBuf newHeapBuffer(int initialCapacity, int maxCapacity) {
-                throw new OutOfMemoryError("expected by the test");
-              }
-
-              @Override
-              protected ByteBuf newDirectBuffer(int initialCapacity, int maxCapacity) {
-                throw new OutOfMemoryError("expected by the test");
-              }
-
-              @Override
-              public boolean isDirectBufferPooled() {
-                return false;
-              }
-            });
-    fetch("early", 60_000);
-    assertThat(outcomes).containsExactly("early " + ErrorCode.UNREACHABLE);
-    channel.config().setAllocator(memory);
-    channel.writeInbound(large(fetch("late", 60_000)));
-    assertThat(outcomes).endsWith("late answered");
-  }
-
   @Test
   void aConnectionThatFallsSilentWithinAnAnswerIsClosed() {
     ByteBuf response = large(fetch("one", 1_000));
@@ -195,46 +162,5 @@ class BrokerConnectionTest {
               return !channel.isOpen();
             });
     assertThat(outcomes).containsOnly("short " + ErrorCode.REQUEST_TIMEOUT);
-  }
-
-  /** A refresh of the metadata that nobody hears of again would be the client's last. */
-  @Test
-  void anAnswerThatFindsNoMemoryFailsItsRequest() {
-    Api<MetadataResponse> api =
-        new Api<>(
-            ApiKind.METADATA,
-            MetadataResponse.parser(),
-            response -> {
-              throw new InternalError("expected by the test");
-            });
-    int sent = send(api, MetadataRequest.getDefaultInstance(), "one", 60_000);
-    channel.writeInbound(responseFrame(api, sent, MetadataResponse.getDefaultInstance(), 0));
-    assertThat(outcomes).containsExactly("one " + ErrorCode.DISCONNECTED);
-    assertThat(channel.isOpen()).isFalse();
-  }
-
-  /** As when a thread is needed to look up the host name, and there is none for a moment. */
-  @Test
-  void aConnectThatFindsNoThreadIsTriedAgain() {
-    List<BrokerAddress> tries = new ArrayList<>();
-    BrokerConnection other =
-        new BrokerConnection(
-            new BrokerAddress("localhost", 2),
-            ClientConfig.of("localhost:2"),
-            new ClusterIdentity(),
-            (address, loop, handler) -> {
-              tries.add(address);
-              throw new InternalError("expected by the test");
-            },
-            channel.eventLoop(),
-            () -> {});
-    await()
-        .until(
-            () -> {
-              other.open();
-              channel.runPendingTasks();
-              return tries.size() == 3;
-            });
-    assertThat(other.lastFailure()).isEqualTo("expected by the test");
   }
 }

@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -20,7 +21,7 @@ class PartitionQueueTest {
           ByteString.EMPTY,
           0,
           1_000,
-          new ProducerConfig().withLingerMillis(0),
+          ProducerConfig.builder().linger(Duration.ZERO).build(),
           new MemoryBudget(Long.MAX_VALUE),
           registered::add);
 

@@ -6,21 +6,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
+import io.millrace.client.Records;
 import io.millrace.client.fake.FakeCluster;
-import io.millrace.client.fake.Fault;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.metadata.MetadataCache;
-import io.millrace.client.internal.metadata.TopicView;
-import io.millrace.client.internal.network.Connections;
-import io.millrace.client.internal.util.CallbackExecutor;
-import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.RecordMetadata;
-import io.millrace.protocol.frame.ApiKind;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -65,15 +57,8 @@ class SenderTest {
 
   @BeforeEach
   void start() {
-    ClientConfig config = new ClientConfig(cluster.bootstrap());
-    Connections connections = new Connections(config);
-    context =
-        new ClientContext(
-            config,
-            connections,
-            new MetadataCache(config, connections),
-            new CallbackExecutor("test"));
-    ProducerConfig producer = new ProducerConfig();
+    context = new ClientContext(Records.settings(ClientConfig.of(cluster.bootstrap())), () -> {});
+    ProducerConfig producer = ProducerConfig.builder().build();
     MemoryBudget budget = new MemoryBudget(producer.bufferBytes());
     sender = new Sender(context, producer, budget, routes, "test-sender");
     sender.start();
@@ -83,9 +68,7 @@ class SenderTest {
   void stop() throws Exception {
     sender.stop();
     assertThat(sender.join(10_000)).isTrue();
-    context.metadata().close();
-    context.connections().close();
-    context.callbacks().close(10_000);
+    context.close();
     cluster.close();
   }
 
@@ -135,25 +118,5 @@ class SenderTest {
     cluster.deleteTopic("job-2");
     context.metadata().refresh().join();
     await().untilAsserted(() -> assertThat(routes).containsOnlyKeys("job-1"));
-  }
-
-  /** Without an end of its attempt a batch would neither be sent again nor expire. */
-  @Test
-  void aBatchIsSentAgainWhenNothingIsEverHeardOfItsAttempt() {
-    cluster.createTopic("t", 1);
-    cluster.script(
-        (broker, kind, request) ->
-            cluster.seen(ApiKind.PRODUCE).size() == 1 ? new Fault.Silence(false) : Fault.NONE);
-    CompletableFuture<RecordMetadata> sent = send("t");
-    await().until(() -> !cluster.seen(ApiKind.PRODUCE).isEmpty());
-    sender.post(
-        () -> {
-          SequenceState queue = sender.scheduler().active().get(0).state;
-          for (ProducerBatch batch : queue.inFlightElsewhere(TopicView.NO_LEADER, Ticks.NEVER)) {
-            long longAgo = Ticks.now() - TimeUnit.HOURS.toNanos(1);
-            batch.attempt = new ProduceAttempt(1, List.of(batch), longAgo, sender);
-          }
-        });
-    assertThat(get(sent).offset()).isZero();
   }
 }

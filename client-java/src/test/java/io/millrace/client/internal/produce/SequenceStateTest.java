@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -23,7 +24,7 @@ class SequenceStateTest {
           ByteString.EMPTY,
           0,
           BATCH_BYTES,
-          new ProducerConfig().withLingerMillis(0).withBatchBytes(BATCH_BYTES),
+          ProducerConfig.builder().linger(Duration.ZERO).batchBytes(BATCH_BYTES).build(),
           new MemoryBudget(Long.MAX_VALUE),
           queue -> {});
 

@@ -16,20 +16,21 @@ class CallbackExecutorTest {
         .toList();
   }
 
-  /** A thread that is started for a task may not be found, and then the task is lost. */
   @Test
-  void theOnlyThreadIsThereBeforeTheFirstTaskAndAfterOneThatFailed() {
-    CallbackExecutor callbacks = new CallbackExecutor("CallbacksTest");
+  void threadSurvivesFailingCallbackAndExitsOnClose() {
+    FatalErrorHandler errors = new FatalErrorHandler(error -> {});
+    CallbackExecutor callbacks = new CallbackExecutor("CallbacksTest", errors);
     List<Thread> before = threads();
     assertThat(before).hasSize(1);
     callbacks.execute(
         () -> {
-          throw new OutOfMemoryError("expected by the test");
+          throw new IllegalStateException("expected by the test");
         });
     CompletableFuture<Thread> next = new CompletableFuture<>();
     callbacks.execute(() -> next.complete(Thread.currentThread()));
     assertThat(next.join()).isSameAs(before.get(0));
     callbacks.close(10_000);
-    assertThat(threads()).isEmpty();
+    assertThat(before.get(0).isAlive()).isFalse();
+    assertThat(errors.hasFailed()).isFalse();
   }
 }

@@ -2,10 +2,9 @@ package io.millrace.tools.bench.failover;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.TopicPartition;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
@@ -121,8 +120,8 @@ final class FailoverBench {
     long start = readBack.end();
     verifier.startsAt(0, start);
     try (MillraceClient client =
-            MillraceClient.connect(new ClientConfig(cluster.file().addresses()));
-        Producer producer = client.producer(new ProducerConfig());
+            MillraceClient.connect(ClientConfig.of(cluster.file().addresses()));
+        Producer<byte[], byte[]> producer = client.producer();
         var traffic = new FailoverTraffic(producer, records, verifier, TRAFFIC_KEY, plan.rate())) {
       long startNanos = System.nanoTime();
       traffic.start();

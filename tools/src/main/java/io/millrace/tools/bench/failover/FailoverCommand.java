@@ -137,11 +137,12 @@ public final class FailoverCommand implements Callable<Integer> {
               control
                   .admin()
                   .createTopic(
-                      TopicSpec.of(
-                              "bench-failover-" + UUID.randomUUID().toString().substring(0, 8),
-                              1,
-                              REPLICAS)
-                          .withFsync(fsync)),
+                      TopicSpec.builder(
+                              "bench-failover-" + UUID.randomUUID().toString().substring(0, 8))
+                          .partitions(1)
+                          .replicas(REPLICAS)
+                          .fsync(fsync)
+                          .build()),
               REQUEST_TIMEOUT);
       var plan = new FailoverBench.Plan(fault, rate, steady, after, pauseFor, limit);
       var bench =

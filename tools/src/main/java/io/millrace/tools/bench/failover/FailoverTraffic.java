@@ -42,7 +42,7 @@ public final class FailoverTraffic implements AutoCloseable {
   /** After a flush only callbacks are left to run. */
   private static final Duration CALLBACK_LIMIT = Duration.ofSeconds(10);
 
-  private final Producer producer;
+  private final Producer<byte[], byte[]> producer;
   private final LoadRecords records;
   private final LoadVerifier verifier;
   private final int key;
@@ -66,7 +66,11 @@ public final class FailoverTraffic implements AutoCloseable {
    * @param rate records per second
    */
   public FailoverTraffic(
-      Producer producer, LoadRecords records, LoadVerifier verifier, int key, double rate) {
+      Producer<byte[], byte[]> producer,
+      LoadRecords records,
+      LoadVerifier verifier,
+      int key,
+      double rate) {
     this.producer = producer;
     this.records = records;
     this.verifier = verifier;

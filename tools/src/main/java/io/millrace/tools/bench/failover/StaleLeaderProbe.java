@@ -108,7 +108,7 @@ final class StaleLeaderProbe implements AutoCloseable {
   /**
    * @param number names the record in {@link #responses}
    */
-  void send(long number, ProducerRecord record) throws IOException {
+  void send(long number, ProducerRecord<byte[], byte[]> record) throws IOException {
     var writer = new BatchWriter(Compression.NONE, MAX_BATCH_BYTES);
     writer.tryAppend(System.currentTimeMillis(), record.key(), record.value(), record.headers());
     ByteBuffer batch =

@@ -28,7 +28,8 @@ final class AckEach {
 
   private AckEach() {}
 
-  static Result send(Producer producer, List<TopicDescription> topics, Duration limit)
+  static Result send(
+      Producer<byte[], byte[]> producer, List<TopicDescription> topics, Duration limit)
       throws InterruptedException {
     var outcomes = new Outcomes();
     long startNanos = System.nanoTime();
@@ -38,7 +39,7 @@ final class AckEach {
       for (TopicDescription.Partition partition : topic.partitions()) {
         send(
             producer,
-            ProducerRecord.of(topic.name(), VALUE).withPartition(partition.partition()),
+            ProducerRecord.of(topic.name(), partition.partition(), null, VALUE),
             sent++,
             outcomes,
             lastNanos);
@@ -55,8 +56,8 @@ final class AckEach {
   }
 
   private static void send(
-      Producer producer,
-      ProducerRecord record,
+      Producer<byte[], byte[]> producer,
+      ProducerRecord<byte[], byte[]> record,
       int number,
       Outcomes outcomes,
       AtomicLong lastNanos) {

@@ -5,8 +5,8 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -79,7 +79,7 @@ final class PartitionsBench {
     cluster.awaitInSync(plan.limit());
     try (MillraceClient control = connect(cluster.file().addresses(), plan.limit());
         MillraceClient client =
-            MillraceClient.connect(new ClientConfig(cluster.file().addresses()))) {
+            MillraceClient.connect(ClientConfig.of(cluster.file().addresses()))) {
       long startNanos = System.nanoTime();
       for (int left = plan.partitions(); left > 0; left -= MOST_IN_ONE_TOPIC) {
         create(control.admin(), Math.min(left, MOST_IN_ONE_TOPIC));
@@ -93,7 +93,7 @@ final class PartitionsBench {
               + Formats.millis(allLed / 1_000_000));
       AckEach.Result acked;
       // It stays open: after the kill it is a client that knows the old leaders.
-      try (Producer producer = client.producer(new ProducerConfig())) {
+      try (Producer<byte[], byte[]> producer = client.producer()) {
         acked = AckEach.send(producer, topics, plan.limit());
         long ackedAfter = allLed + acked.nanos();
         progress.step(
@@ -214,7 +214,9 @@ final class PartitionsBench {
       processes.put(member.id(), ProcessSample.take(ProcessSample.PROC, pid));
     }
     var statuses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    processes.keySet().forEach(broker -> statuses.put(broker, admin.brokerStatus(broker)));
+    processes
+        .keySet()
+        .forEach(broker -> statuses.put(broker, ClusterOperations.of(admin).brokerStatus(broker)));
     var samples = new TreeMap<Integer, BrokerSample>();
     for (var status : statuses.entrySet()) {
       int broker = status.getKey();
@@ -228,7 +230,7 @@ final class PartitionsBench {
   // ----------------------------------------------------------------------------------------- kill
 
   private PartitionsResult.Kill kill(
-      MillraceClient control, Producer producer, List<TopicDescription> topics)
+      MillraceClient control, Producer<byte[], byte[]> producer, List<TopicDescription> topics)
       throws IOException, InterruptedException {
     int victim = mostLeading(describe(control.admin(), plan.limit()));
     boolean metadataLeader =
@@ -244,7 +246,7 @@ final class PartitionsBench {
     long ackedAfter;
     long startNanos;
     try (MillraceClient survivors = connect(others, POLL_REQUEST_LIMIT)) {
-      survivors.awaitConnected(POLL_REQUEST_LIMIT.toMillis());
+      survivors.awaitConnected(POLL_REQUEST_LIMIT);
       long killNanos = System.nanoTime();
       cluster.broker(victim).kill();
       watch(survivors.admin(), watch, killNanos);

@@ -22,7 +22,7 @@ class FailoverTrafficTest {
   private static final Duration LIMIT = Duration.ofSeconds(20);
 
   /** Acknowledges at once; while held, keeps records without an answer until flush. */
-  private static final class FakeProducer implements Producer {
+  private static final class FakeProducer implements Producer<byte[], byte[]> {
     private final List<CompletableFuture<RecordMetadata>> waiting = new ArrayList<>();
     private boolean held;
     private ErrorCode failure;
@@ -43,7 +43,8 @@ class FailoverTrafficTest {
     }
 
     @Override
-    public synchronized CompletableFuture<RecordMetadata> send(ProducerRecord record) {
+    public synchronized CompletableFuture<RecordMetadata> send(
+        ProducerRecord<byte[], byte[]> record) {
       var receipt = new CompletableFuture<RecordMetadata>();
       if (held) {
         waiting.add(receipt);
@@ -63,7 +64,7 @@ class FailoverTrafficTest {
 
     @Override
     public CompletableFuture<RecordMetadata> sendBlocking(
-        ProducerRecord record, long maxBlockMillis) {
+        ProducerRecord<byte[], byte[]> record, Duration maxBlock) {
       throw new AssertionError("a full buffer must not slow the sending down");
     }
 
@@ -78,7 +79,7 @@ class FailoverTrafficTest {
     }
 
     @Override
-    public void close(long timeoutMillis) {
+    public void close(Duration timeout) {
       flush();
     }
   }

@@ -28,6 +28,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -43,7 +44,20 @@ import org.junit.jupiter.api.Timeout;
 class StaleLeaderProbeTest {
   private static final UUID TOPIC = new UUID(3, 4);
   private static final TopicDescription DESCRIPTION =
-      new TopicDescription("t", TOPIC, 3, FsyncPolicy.ALWAYS, 0, 1, 1, 0, 0, 0, 0, "", List.of());
+      new TopicDescription(
+          "t",
+          TOPIC,
+          3,
+          FsyncPolicy.ALWAYS,
+          Duration.ZERO,
+          1,
+          1,
+          Duration.ZERO,
+          0,
+          Duration.ZERO,
+          0,
+          "",
+          List.of());
 
   private ServerSocket server;
   private Socket broker;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
+import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.stream.IntStream;
@@ -16,12 +17,12 @@ class LeaderWatchTest {
         new UUID(1, 2),
         3,
         FsyncPolicy.ALWAYS,
-        0,
+        Duration.ZERO,
         1,
         1,
+        Duration.ZERO,
         0,
-        0,
-        0,
+        Duration.ZERO,
         0,
         "",
         IntStream.range(0, leaders.length)

@@ -1,0 +1,17 @@
+package io.millrace.client.internal.network;
+
+import io.millrace.client.errors.ErrorListener;
+import io.millrace.client.internal.util.Backoff;
+import java.util.List;
+
+/** The validated settings of a client. {@code ClientConfig.Builder} documents each of them. */
+public record ClientSettings(
+    List<BrokerAddress> bootstrap,
+    String clientId,
+    int requestTimeoutMillis,
+    int connectTimeoutMillis,
+    Backoff reconnectBackoff,
+    int metadataMaxAgeMillis,
+    int unknownTopicMillis,
+    int maxFrameBytes,
+    ErrorListener errorListener) {}

@@ -1,0 +1,75 @@
+package io.millrace.client.serialization;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.client.errors.DeserializationException;
+import io.millrace.client.internal.util.Checks;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.util.function.Function;
+
+/**
+ * Built-in serdes. All of them map null to null.
+ *
+ * <pre>{@code
+ * Serde<String> keys = Serdes.string();
+ * Serde<Order> values = Serdes.of(Order::toByteArray, Order::parseFrom); // a protobuf message
+ * }</pre>
+ */
+public final class Serdes {
+
+  private static final Serde<byte[]> BYTES = of(bytes -> bytes, bytes -> bytes);
+  private static final Serde<String> STRING = of(text -> text.getBytes(UTF_8), Serdes::decodeUtf8);
+
+  /** Restores a value from non-null bytes. */
+  @FunctionalInterface
+  public interface Deserializer<T> {
+    T deserialize(byte[] bytes) throws IOException;
+  }
+
+  private Serdes() {}
+
+  /** Passes byte arrays through without copying. */
+  public static Serde<byte[]> bytes() {
+    return BYTES;
+  }
+
+  /** Encodes strings as UTF-8. Malformed input is rejected rather than replaced. */
+  public static Serde<String> string() {
+    return STRING;
+  }
+
+  /**
+   * Combines two functions, neither of which is called with null. An exception from the
+   * deserializer is rethrown as a {@link DeserializationException}.
+   */
+  public static <T> Serde<T> of(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
+    Checks.notNull("serializer", serializer);
+    Checks.notNull("deserializer", deserializer);
+    return new Serde<>() {
+      @Override
+      public byte[] serialize(T value) {
+        return value == null ? null : serializer.apply(value);
+      }
+
+      @Override
+      public T deserialize(byte[] bytes) {
+        try {
+          return bytes == null ? null : deserializer.deserialize(bytes);
+        } catch (IOException | RuntimeException e) {
+          throw new DeserializationException(
+              "cannot deserialize " + bytes.length + " bytes: " + e.getMessage(), e);
+        }
+      }
+    };
+  }
+
+  private static String decodeUtf8(byte[] bytes) throws IOException {
+    try {
+      return UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+    } catch (CharacterCodingException e) {
+      throw new IOException("invalid UTF-8", e);
+    }
+  }
+}
