@@ -113,7 +113,7 @@ record BrokerHandlers(
         List.of(
             new HelloHandler(self, maxFrameBytes, Broker.FEATURE_LEVEL, Broker.VERSION),
             new MetadataHandler(metadata, metadataCaughtUp, limits),
-            new ProduceHandler(partitions, timer, limits, errors),
+            new ProduceHandler(partitions, timer, limits),
             new FetchHandler(fetches, partitions),
             new ListOffsetsHandler(partitions, readers, limits, errors),
             new InitProducerIdHandler(new ProducerIds(self.id(), metadata), errors),

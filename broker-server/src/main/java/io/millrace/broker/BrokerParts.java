@@ -18,6 +18,8 @@ import io.millrace.broker.cluster.controller.FeatureLevelUpgrader;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
@@ -28,14 +30,9 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkCounters;
-import io.millrace.broker.partition.AppendBudget;
-import io.millrace.broker.partition.FetchBudget;
 import io.millrace.broker.partition.FetchCoordinator;
-import io.millrace.broker.partition.FetchLimits;
-import io.millrace.broker.partition.GroupBudget;
 import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
-import io.millrace.broker.partition.SliceInspector;
 import io.millrace.broker.peer.BrokerAddresses;
 import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.NetworkFaults;
@@ -81,9 +78,6 @@ import org.slf4j.LoggerFactory;
 final class BrokerParts {
 
   private static final Logger LOG = LoggerFactory.getLogger(Broker.class);
-
-  /** -Dmillrace.checks=true: costly checks of what cannot happen, for tests. */
-  private static final boolean CHECKS = Boolean.getBoolean("millrace.checks");
 
   /** What waits on the wheel are deadlines; a late end of a long poll costs nobody. */
   private static final int MOST_WHEEL_TICK_MILLIS = 200;
@@ -243,11 +237,12 @@ final class BrokerParts {
     PartitionEnvironment environment =
         new PartitionEnvironment(
             network.clock(),
-            new AppendBudget(config.appendInflightBytes(), diskSpace),
+            scheduler,
+            diskSpace,
+            new ByteBudget(config.appendInflightBytes()),
+            PartitionEnvironment.defaultGroupBudget(),
             new PartitionCounters(),
-            what -> LOG.error("cannot happen: {}", what),
-            scheduler::schedule,
-            GroupBudget.forHeap(Runtime.getRuntime().maxMemory()));
+            new FatalErrorHandler(fatal));
     partitions =
         new LocalPartitions(
             id,
@@ -296,17 +291,13 @@ final class BrokerParts {
             new LinkedBlockingQueue<>(),
             new DefaultThreadFactory("operators-" + id, true));
     operators.allowCoreThreadTimeOut(true);
-    FetchBudget fetchBudget =
-        new FetchBudget(config.fetchResponseBytes(), FetchBudget.DEFAULT_MAX_WAITING);
     fetches =
         new FetchCoordinator(
-            new FetchCoordinator.Context(
-                timer,
-                readers,
-                fetchBudget,
-                FetchLimits.defaults(),
-                environment.counters(),
-                CHECKS ? SliceInspector.EVERY_HEADER : SliceInspector.NONE));
+            scheduler,
+            readers,
+            new ByteBudget(config.fetchResponseBytes()),
+            FetchCoordinator.DEFAULT_MAX_WAITING,
+            environment.counters());
     status =
         new StatusReport(
             metadataGroup,
@@ -314,7 +305,7 @@ final class BrokerParts {
             peerRequests,
             partitions,
             environment,
-            fetchBudget,
+            fetches,
             new GroupRetention(metadata, partitions),
             diskSpace,
             faults,

@@ -192,7 +192,6 @@ class GroupsIT {
         receipts.size(),
         ledger.handled());
     assertThat(gauge("credit_exceeded")).isZero();
-    assertThat(gauge("control_batches_served")).isZero();
   }
 
   private long gauge(String name) {

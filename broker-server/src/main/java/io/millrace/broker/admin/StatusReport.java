@@ -11,7 +11,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.net.NettyServer;
-import io.millrace.broker.partition.FetchBudget;
+import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.peer.NetworkFaults;
@@ -36,6 +36,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.condition.OS;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,7 +59,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
   private final RaftTransport peerRequests;
   private final LocalPartitions partitions;
   private final PartitionEnvironment environment;
-  private final FetchBudget fetchBudget;
+  private final FetchCoordinator fetches;
   private final GroupRetention groupRetention;
   private final DiskSpace diskSpace;
   private final NetworkFaults faults;
@@ -72,7 +73,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
       RaftTransport peerRequests,
       LocalPartitions partitions,
       PartitionEnvironment environment,
-      FetchBudget fetchBudget,
+      FetchCoordinator fetches,
       GroupRetention groupRetention,
       DiskSpace diskSpace,
       NetworkFaults faults,
@@ -84,7 +85,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     this.peerRequests = peerRequests;
     this.partitions = partitions;
     this.environment = environment;
-    this.fetchBudget = fetchBudget;
+    this.fetches = fetches;
     this.groupRetention = groupRetention;
     this.diskSpace = diskSpace;
     this.faults = faults;
@@ -232,16 +233,16 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     gauges.add(
         gauge(
             "append.inflight.bytes",
-            environment.appendBudget().usedBytes(),
-            environment.appendBudget().limitBytes()));
-    gauges.add(
-        gauge("fetch.response.bytes", fetchBudget.responseBytes(), fetchBudget.maxResponseBytes()));
+            environment.appendBudget().used(),
+            environment.appendBudget().limit()));
     gauges.add(
         gauge(
-            "groups.bytes",
-            environment.groupBudget().usedBytes(),
-            environment.groupBudget().limitBytes()));
-    gauges.add(gauge("fetch.waiting", fetchBudget.waiting(), fetchBudget.maxWaiting()));
+            "fetch.response.bytes",
+            fetches.responseBudget().used(),
+            fetches.responseBudget().limit()));
+    gauges.add(
+        gauge("groups.bytes", environment.groupBudget().used(), environment.groupBudget().limit()));
+    gauges.add(gauge("fetch.waiting", fetches.waiting(), fetches.maxWaiting()));
     gauges.add(gauge("scrub.bytes", replicas.scrubbedBytes(), 0));
     gauges.add(gauge("scrub.damaged.segments", replicas.scrubbedCorruptSegments(), 0));
     gauges.add(gauge("clock.off.millis", environment.clock().skewMillis(), 0));

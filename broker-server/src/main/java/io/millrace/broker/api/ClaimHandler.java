@@ -42,7 +42,9 @@ public final class ClaimHandler implements RequestHandler {
             gate.ask(
                 wanted.getTopicId(),
                 wanted.getPartition(),
-                (groups, done) -> groups.claim(header.getGroup(), header.getMember(), wanted, done),
+                (partition, done) ->
+                    PartitionMessages.claim(
+                        partition, header.getGroup(), header.getMember(), wanted, done),
                 error -> failed(wanted, error)),
         ClaimHandler::failed,
         results -> ClaimResponse.newBuilder().addAllResults(results).build(),

@@ -42,8 +42,8 @@ public final class CommitHandler implements RequestHandler {
             gate.ask(
                 wanted.getTopicId(),
                 wanted.getPartition(),
-                (groups, done) ->
-                    groups.commit(header.getGroup(), header.getMember(), wanted, done),
+                (partition, done) ->
+                    PartitionMessages.commit(partition, header.getGroup(), wanted, done),
                 error -> failed(wanted, error)),
         CommitHandler::failed,
         results -> CommitResponse.newBuilder().addAllResults(results).build(),

@@ -84,7 +84,7 @@ public final class DeleteRecordsHandler implements RequestHandler {
     } else if (partition == null) {
       result.complete(error(wanted, partitions.explainMissing(topicId, wanted.getPartition())));
     } else {
-      partition.deleteRecords(wanted, result::complete);
+      PartitionMessages.deleteRecords(partition, wanted, result::complete);
     }
     return result;
   }

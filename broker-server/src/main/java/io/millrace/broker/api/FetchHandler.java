@@ -1,18 +1,34 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.partition.FetchCoordinator;
-import io.millrace.broker.partition.FetchHandle;
+import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
-import java.util.function.Consumer;
+import io.millrace.protocol.message.FetchResponse;
+import io.millrace.protocol.message.FetchResult;
+import io.millrace.protocol.message.Isolation;
+import io.millrace.protocol.message.ResponseContext;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 
 /**
- * Hands a fetch to the coordinator and its answer to the connection. A fetch that waits is
+ * Validates FETCH requests and translates them for the {@link FetchCoordinator}. A waiting fetch is
  * cancelled when its connection closes.
  */
 public final class FetchHandler implements RequestHandler {
+
+  private static final int MAX_PARTITIONS = 4096;
+  private static final int MAX_BYTES = 16 << 20;
+  private static final int MAX_WAIT_MILLIS = 60_000;
+
+  /** How long a throttled client should wait before it retries. */
+  private static final int THROTTLE_MILLIS = 100;
 
   private final FetchCoordinator fetches;
   private final PartitionLookup partitions;
@@ -29,41 +45,131 @@ public final class FetchHandler implements RequestHandler {
 
   @Override
   public void handle(RequestContext request, Responder responder) {
-    FetchRequest header = request.header(FetchRequest.parser());
-    Call call = new Call(responder);
-    FetchHandle handle = fetches.fetch(header, partitions, call);
-    call.watch(request.connection(), handle);
+    CompletableFuture<Void> responded = new CompletableFuture<>();
+    Runnable cancel =
+        fetch(
+            request.header(FetchRequest.parser()),
+            (response, data) -> {
+              responded.complete(null);
+              responder.respond(response, data.slices(), data::release);
+            });
+    Runnable removeCloseListener = request.connection().onClose(cancel);
+    responded.thenRun(removeCloseListener);
   }
 
-  /** One fetch. Threads: the answer comes on any thread, also before {@link #watch}. */
-  private static final class Call implements Consumer<FetchedData> {
+  /**
+   * Starts a fetch as {@link FetchCoordinator#fetch} does, and returns the action that cancels it.
+   *
+   * @throws RequestRejectedException if the request is malformed
+   */
+  public Runnable fetch(FetchRequest request, BiConsumer<FetchResponse, FetchedData> done) {
+    FetchParams params = toParams(request);
+    return fetches.fetch(params, data -> done.accept(toResponse(request, params, data), data));
+  }
 
-    private final Responder responder;
-    private volatile boolean answered;
-    private volatile Runnable forget;
-
-    private Call(Responder responder) {
-      this.responder = responder;
+  private FetchParams toParams(FetchRequest request) {
+    int count = request.getPartitionsCount();
+    if (count == 0 || count > MAX_PARTITIONS) {
+      throw RequestLimits.malformed(
+          "the fetch has " + count + " partitions; it must have 1 to " + MAX_PARTITIONS);
     }
-
-    private void watch(Connection connection, FetchHandle handle) {
-      if (answered) {
-        return;
-      }
-      forget = connection.onClose(handle::cancel);
-      if (answered) {
-        forget.run();
-      }
+    if (request.getIsolation() != Isolation.READ_COMMITTED_ENTRIES) {
+      throw RequestLimits.malformed("isolation " + request.getIsolation() + " is not supported");
     }
-
-    @Override
-    public void accept(FetchedData answer) {
-      answered = true;
-      Runnable watching = forget;
-      if (watching != null) {
-        watching.run();
-      }
-      responder.respond(answer.header(), answer.slices(), answer::release);
+    String group = request.getGroup();
+    if (!group.isEmpty() && request.getMember().isEmpty()) {
+      throw RequestLimits.malformed("a fetch for group '" + group + "' must name its member");
     }
+    RequestLimits.notNegative("max_wait_millis", request.getMaxWaitMillis());
+    long waitMillis = Math.min(request.getMaxWaitMillis(), MAX_WAIT_MILLIS);
+    long deadlineMillis = request.getContext().getDeadlineMillis();
+    return new FetchParams(
+        request.getPartitionsList().stream().map(partition -> toTarget(partition, group)).toList(),
+        group,
+        request.getMinBytes(),
+        maxBytes(request.getMaxBytes()),
+        deadlineMillis > 0 ? Math.min(waitMillis, deadlineMillis) : waitMillis,
+        window(request.getPrefetchRecords(), request.getInFlightRecords()),
+        window(request.getPrefetchBytes(), request.getInFlightBytes()));
+  }
+
+  private FetchParams.Target toTarget(FetchPartition request, String group) {
+    long epoch = request.getClaimEpoch();
+    if (group.isEmpty() ? epoch != 0 : epoch < 1) {
+      throw RequestLimits.malformed(
+          "claim_epoch is " + epoch + "; it must be positive with a group and 0 without one");
+    }
+    return new FetchParams.Target(
+        PartitionMessages.find(partitions, request.getTopicId(), request.getPartition()),
+        request.getPosition(),
+        request.getLastFetchedTerm(),
+        maxBytes(request.getMaxBytes()),
+        window(request.getPrefetchRecords(), request.getInFlightRecords()),
+        epoch,
+        request.hasUnreadable() ? request.getUnreadable() : -1);
+  }
+
+  private static int maxBytes(int requested) {
+    RequestLimits.notNegative("max_bytes", requested);
+    return requested == 0 ? MAX_BYTES : Math.min(requested, MAX_BYTES);
+  }
+
+  private static FetchParams.Window window(long prefetch, long inFlight) {
+    RequestLimits.notNegative("a prefetch limit", prefetch);
+    RequestLimits.notNegative("an in-flight count", inFlight);
+    return new FetchParams.Window(prefetch == 0 ? Long.MAX_VALUE : prefetch, inFlight);
+  }
+
+  private FetchResponse toResponse(FetchRequest request, FetchParams params, FetchedData data) {
+    FetchResponse.Builder response = FetchResponse.newBuilder();
+    if (data.error() != null) {
+      response.setContext(
+          ResponseContext.newBuilder()
+              .setError(PartitionMessages.toInfo(data.error()))
+              .setThrottleMillis(data.error().code() == ErrorCode.THROTTLED ? THROTTLE_MILLIS : 0));
+    }
+    for (int i = 0; i < data.results().size(); i++) {
+      Partition partition = params.targets().get(i).partition();
+      response.addResults(
+          toResult(request.getPartitions(i), partition, params.group(), data.results().get(i)));
+    }
+    return response.build();
+  }
+
+  private FetchResult.Builder toResult(
+      FetchPartition request, Partition partition, String group, FetchedData.Result fetched) {
+    FetchResult.Builder result =
+        FetchResult.newBuilder()
+            .setTopicId(request.getTopicId())
+            .setPartition(request.getPartition())
+            .setSize(fetched.slice() == null ? 0 : fetched.slice().bytes())
+            .setDeliverUpTo(fetched.deliverUpTo());
+    if (partition == null) {
+      return result.setError(
+          PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition()));
+    }
+    long readableEnd = partition.readableEnd();
+    result
+        .setTerm(partition.leaderTerm())
+        .setReadableEnd(readableEnd)
+        .setLastStableOffset(readableEnd)
+        .setCommittedEnd(partition.highWatermark())
+        .setLogStart(partition.logStartOffset());
+    if (fetched.failure() == null) {
+      return result;
+    }
+    PartitionError error = fetched.failure().error();
+    long next = fetched.failure().nextValidOffset();
+    if (error.code() == ErrorCode.LOG_TRUNCATED) {
+      result.setTruncated(PartitionMessages.range(next, request.getPosition()));
+    } else if (error.code() == ErrorCode.OFFSET_OUT_OF_RANGE && next >= 0) {
+      // Report the log start offset that the count refers to, even if it has advanced since.
+      result.setLogStart(next);
+      result.setRecordsLost(
+          partition.groups().countUnprocessed(group, request.getPosition(), next));
+    } else if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {
+      result.setFenceEpoch(partition.groups().fenceEpoch(group));
+    }
+    return result.setError(PartitionMessages.toInfo(error));
   }
 }

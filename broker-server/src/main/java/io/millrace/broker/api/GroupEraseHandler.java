@@ -51,7 +51,9 @@ public final class GroupEraseHandler implements RequestHandler {
             gate.ask(
                 wanted.getTopicId(),
                 wanted.getPartition(),
-                (groups, done) -> groups.erase(header.getGroup(), header.getFenceEpoch(), done),
+                (partition, done) ->
+                    PartitionMessages.erase(
+                        partition, header.getGroup(), header.getFenceEpoch(), done),
                 error -> failed(wanted, error)),
         GroupEraseHandler::failed,
         results -> GroupEraseResponse.newBuilder().addAllResults(results).build(),

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
@@ -100,7 +99,7 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
     /**
      * @param done gets the result exactly once, on any thread
      */
-    void ask(GroupOffsetManager groups, Consumer<R> done);
+    void ask(Partition partition, Consumer<R> done);
   }
 
   /**
@@ -115,7 +114,7 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
     if (found.partition() == null) {
       result.complete(failed.apply(found.missing()));
     } else {
-      question.ask(found.partition().groups(), result::complete);
+      question.ask(found.partition(), result::complete);
     }
     return result;
   }

@@ -90,7 +90,8 @@ public final class GroupListHandler implements RequestHandler {
         GroupListing.Builder group =
             groupsByName.computeIfAbsent(
                 name, n -> GroupListing.newBuilder().setGroup(n).setRetentionLeftMillis(NEVER));
-        OffsetFetchResult offsets = partition.groups().read(name, retention.millisOf(partition));
+        OffsetFetchResult offsets =
+            PartitionMessages.readOffsets(partition, name, retention.millisOf(partition));
         if (offsets.getCommitted()) {
           group
               .setPartitions(group.getPartitions() + 1)

@@ -1,17 +1,14 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
 import io.millrace.protocol.message.ListOffsetsResult;
 import io.millrace.protocol.message.OffsetKind;
-import java.util.UUID;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 
@@ -81,26 +78,32 @@ public final class ListOffsetsHandler implements RequestHandler {
   }
 
   private ListOffsetsResult answer(ListOffsetsPartition wanted) {
-    UUID topicId = PartitionId.fromBytes(wanted.getTopicId());
-    if (topicId == null) {
-      return error(
-          wanted,
-          ErrorCode.UNKNOWN_TOPIC.toInfo(
-              "a topic id has 16 bytes, this one " + wanted.getTopicId().size()));
+    Partition partition =
+        PartitionMessages.find(partitions, wanted.getTopicId(), wanted.getPartition());
+    ListOffsetsResult.Builder result =
+        ListOffsetsResult.newBuilder().setOffset(-1).setTimestamp(-1);
+    result.setTopicId(wanted.getTopicId()).setPartition(wanted.getPartition());
+    if (partition == null) {
+      return result
+          .setError(
+              PartitionMessages.notFound(partitions, wanted.getTopicId(), wanted.getPartition()))
+          .build();
     }
-    Partition partition = partitions.find(topicId, wanted.getPartition());
-    return partition == null
-        ? error(wanted, partitions.explainMissing(topicId, wanted.getPartition()))
-        : partition.listOffsets(wanted);
-  }
-
-  private static ListOffsetsResult error(ListOffsetsPartition wanted, ErrorInfo error) {
-    return ListOffsetsResult.newBuilder()
-        .setTopicId(wanted.getTopicId())
-        .setPartition(wanted.getPartition())
-        .setOffset(-1)
-        .setTimestamp(-1)
-        .setError(error)
+    Partition.OffsetResult found =
+        switch (wanted.getKind()) {
+          case OFFSET_EARLIEST -> partition.earliestOffset();
+          case OFFSET_LATEST -> partition.latestOffset();
+          case OFFSET_TIMESTAMP -> partition.offsetForTimestamp(wanted.getTimestamp());
+          case UNRECOGNIZED ->
+              throw RequestLimits.malformed("unknown offset kind " + wanted.getKindValue());
+        };
+    if (found.error() != null) {
+      result.setError(PartitionMessages.toInfo(found.error()));
+    }
+    return result
+        .setOffset(found.offset())
+        .setTimestamp(found.timestampMillis())
+        .setTerm(partition.leaderTerm())
         .build();
   }
 }

@@ -99,7 +99,9 @@ public final class OffsetFetchHandler implements RequestHandler {
     }
     // That there is none is told as carefully as what there is.
     ErrorInfo notFresh =
-        response.getResultsCount() == 0 ? found.partition().groups().notFresh() : null;
+        response.getResultsCount() == 0
+            ? PartitionMessages.toInfo(found.partition().confirmLeader())
+            : null;
     return notFresh == null
         ? response.build()
         : response.addResults(failed(wanted, notFresh)).build();
@@ -118,7 +120,7 @@ public final class OffsetFetchHandler implements RequestHandler {
   }
 
   private OffsetFetchResult read(String group, Partition partition) {
-    return partition.groups().read(group, retention.millisOf(partition));
+    return PartitionMessages.readOffsets(partition, group, retention.millisOf(partition));
   }
 
   private OffsetFetchResult failed(OffsetFetchPartition wanted, ErrorInfo error) {

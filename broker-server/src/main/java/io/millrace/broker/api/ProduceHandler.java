@@ -1,20 +1,23 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResult;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
-import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.condition.OS;
 
 /**
  * Hands the batches of a request to their partitions, in order, and answers when all have a result
@@ -32,18 +35,14 @@ public final class ProduceHandler implements RequestHandler {
   private final PartitionLookup partitions;
   private final Timer timer;
   private final RequestLimits limits;
-  private final DeduplicatingErrorLog errors;
 
   /**
    * @param timer of the deadlines
-   * @param errors takes faults of single batches
    */
-  public ProduceHandler(
-      PartitionLookup partitions, Timer timer, RequestLimits limits, DeduplicatingErrorLog errors) {
+  public ProduceHandler(PartitionLookup partitions, Timer timer, RequestLimits limits) {
     this.partitions = partitions;
     this.timer = timer;
     this.limits = limits;
-    this.errors = errors;
   }
 
   @Override
@@ -65,7 +64,8 @@ public final class ProduceHandler implements RequestHandler {
       byte[] bytes = new byte[batch.getSize()];
       payload.getBytes(position, bytes);
       position += bytes.length;
-      produce(batch, ByteBuffer.wrap(bytes), i, pending);
+      int index = i;
+      produce(batch, ByteBuffer.wrap(bytes), result -> pending.done(index, result));
     }
   }
 
@@ -91,29 +91,43 @@ public final class ProduceHandler implements RequestHandler {
     }
   }
 
-  private void produce(ProduceBatch batch, ByteBuffer bytes, int index, PendingProduce pending) {
-    UUID topicId = PartitionId.fromBytes(batch.getTopicId());
-    if (topicId == null) {
-      pending.done(
-          index,
-          error(
-              ErrorCode.UNKNOWN_TOPIC.toInfo(
-                  "a topic id has 16 bytes, this one " + batch.getTopicId().size())));
-      return;
-    }
-    Partition partition = partitions.find(topicId, batch.getPartition());
+  private void produce(ProduceBatch batch, ByteBuffer bytes, Consumer<ProduceResult> done) {
+    Partition partition =
+        PartitionMessages.find(partitions, batch.getTopicId(), batch.getPartition());
     if (partition == null) {
-      pending.done(index, error(partitions.explainMissing(topicId, batch.getPartition())));
-      return;
+      done.accept(
+          error(PartitionMessages.notFound(partitions, batch.getTopicId(), batch.getPartition())));
+    } else if (bytes.remaining() >= BatchHeader.SIZE
+        && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
+      // The request repeats the CRC to tie each batch to its partition.
+      String message = partition.id() + ": the request and its batch have different checksums";
+      done.accept(error(ErrorCode.CORRUPT_BATCH.toInfo(message)));
+    } else {
+      partition.append(
+          bytes,
+          batch.getExpectedTerm(),
+          batch.getResume(),
+          result -> done.accept(toResult(partition, result)));
     }
-    try {
-      partition.produce(batch, bytes, result -> pending.done(index, result));
-    } catch (RuntimeException | Error fault) {
-      // The batches before this one are on their way; theirs must not be lost with it.
-      errors.record("produce to " + partition.id(), fault);
-      pending.done(
-          index, error(ErrorCode.SERVER_ERROR.toInfo(partition.id() + " failed: " + fault)));
+  }
+
+  private static ProduceResult toResult(Partition partition, AppendResult result) {
+    if (result.error() != null) {
+      return error(PartitionMessages.toInfo(result.error()));
     }
+    FsyncPolicy fsync =
+        switch (partition.fsyncPolicy()) {
+          case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
+          case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
+          case OS -> FsyncPolicy.FSYNC_OS;
+        };
+    return ProduceResult.newBuilder()
+        .setBaseOffset(result.baseOffset())
+        .setTerm(result.term())
+        .setDuplicate(result.duplicate())
+        .setFsync(fsync)
+        .setLogStart(partition.logStartOffset())
+        .build();
   }
 
   private static ProduceResult error(ErrorInfo error) {

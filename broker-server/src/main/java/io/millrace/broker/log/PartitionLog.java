@@ -18,6 +18,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.LongConsumer;
 
 /**
  * The log of one partition: Raft entries, each one record batch or control batch, in segments.
@@ -51,6 +52,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
   private final ReentrantLock writing = new ReentrantLock();
+  private volatile LongConsumer appendListener = baseOffset -> {};
 
   private PartitionLog(LogState core, LogRecovery.Result recovered) {
     this.core = core;
@@ -168,11 +170,13 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     try {
       checkWritable();
       writer.check(entries);
+      long baseOffset = logEndOffset();
       try {
         writer.append(entries);
       } catch (IOException | RuntimeException e) {
         throw core.appendFailed(e);
       }
+      appendListener.accept(baseOffset);
       if (core.config().fsync() == FsyncPolicy.ALWAYS) {
         syncer.sync();
       }
@@ -180,6 +184,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
       wait.close();
       writing.unlock();
     }
+  }
+
+  /**
+   * Sets a listener that gets the base offset of each append once it is readable, before the fsync.
+   */
+  public void onAppend(LongConsumer listener) {
+    appendListener = listener;
+  }
+
+  public LogConfig config() {
+    return core.config();
   }
 
   /** Who waits for the disk: appends, syncs, and what else its replica writes. */

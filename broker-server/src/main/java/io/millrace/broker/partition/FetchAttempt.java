@@ -1,251 +1,183 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.FetchRequest;
-import io.millrace.protocol.message.FetchResponse;
-import io.millrace.protocol.message.FetchResult;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 
 /**
- * One look at all partitions of a fetch: an answer, or the finding that it must wait on.
+ * One attempt to complete a fetch. It succeeds if it finds {@code minBytes}, if a limit prevents
+ * reading more, if a partition has an error, or if the wait is over.
  *
- * <p>It answers when the bytes reach {@code minBytes}, when waiting could not add any (credit or
- * {@code maxBytes} are used up), when a partition has an error, or when it is the last look.
- *
- * <p>Threads: one, which may read files.
+ * <p>The constructor only compares offsets and may run on any thread. {@link #read} reads files.
  */
 final class FetchAttempt {
 
-  private final FetchCoordinator.Context context;
-  private final FetchRequest request;
-  private final List<FetchTarget> targets;
+  /** Caps a response at an eighth of the free budget, so stalled clients cannot starve others. */
+  private static final int BUDGET_DIVISOR = 8;
+
+  private final FetchCoordinator coordinator;
+  private final FetchParams params;
   private final FetchCredit credit;
   private final ReadCheck[] checks;
   private final FetchSlice[] slices;
-  private final long[] deliverUpTo;
   private long bytes;
   private boolean ready;
   private boolean failed;
-  private boolean cutShort;
-  private boolean writePending;
+  private boolean limitReached;
 
-  FetchAttempt(FetchCoordinator.Context context, FetchRequest request, List<FetchTarget> targets) {
-    this.context = context;
-    this.request = request;
-    this.targets = targets;
-    this.credit = new FetchCredit(request);
-    this.checks = new ReadCheck[targets.size()];
-    this.slices = new FetchSlice[targets.size()];
-    this.deliverUpTo = new long[targets.size()];
-  }
-
-  /** Looks at the partitions without touching a file; true = an answer is possible. */
-  boolean check() {
+  FetchAttempt(FetchCoordinator coordinator, FetchParams params) {
+    this.coordinator = coordinator;
+    this.params = params;
+    this.credit = new FetchCredit(params);
+    this.checks = new ReadCheck[params.targets().size()];
+    this.slices = new FetchSlice[checks.length];
     for (int i = 0; i < checks.length; i++) {
-      checks[i] = targets.get(i).check();
+      checks[i] = check(params.targets().get(i));
       ready |= checks[i] instanceof ReadCheck.Ready;
       failed |= checks[i] instanceof ReadCheck.Failed;
-      writePending |= checks[i] instanceof ReadCheck.Wait wait && wait.writePending();
     }
-    return failed || (ready && credit.any());
   }
 
-  /**
-   * Reads, after {@link #check}.
-   *
-   * @param first index of the target that is served first
-   * @return null when the fetch should wait
-   */
-  FetchedData read(int first, boolean lastLook) {
-    try {
-      if (ready && credit.any()) {
-        slice(first);
+  private ReadCheck check(FetchParams.Target target) {
+    Partition partition = target.partition();
+    if (partition == null) {
+      return new ReadCheck.Failed(
+          new PartitionError(ErrorCode.UNKNOWN_PARTITION, "no replica on this broker"));
+    }
+    if (!params.group().isEmpty() && partition.checkLeader() == null) {
+      PartitionError fenced = partition.groups().checkClaim(params.group(), target.claimEpoch());
+      if (fenced != null) {
+        return new ReadCheck.Failed(fenced);
       }
-      boolean enough = bytes > 0 && (bytes >= request.getMinBytes() || cutShort);
-      if (!enough && !failed && !lastLook) {
-        releaseSlices();
-        return null;
-      }
-      return response();
-    } catch (RuntimeException | Error e) {
+      partition.groups().fetched(params.group(), target.claimEpoch(), target.position());
+    }
+    return partition.checkRead(target.position(), target.lastFetchedTerm());
+  }
+
+  boolean mayComplete() {
+    return failed || (ready && credit.isAvailable());
+  }
+
+  /** Returns the result, or null if the fetch should keep waiting. */
+  FetchedData read(boolean waitIsOver) {
+    long[] deliverUpTo = FetchCredit.deliverUpTo(params);
+    readPartitions(deliverUpTo);
+    boolean enough = bytes > 0 && (bytes >= params.minBytes() || limitReached);
+    if (!enough && !failed && !waitIsOver) {
       releaseSlices();
-      throw e;
+      return null;
     }
+    ByteBudget budget = coordinator.responseBudget();
+    if (!budget.tryAcquire(bytes)) {
+      releaseSlices();
+      return coordinator.throttled(budget.used(), budget.limit(), "response bytes");
+    }
+    return new FetchedData(null, results(deliverUpTo), budget);
   }
 
-  /** Bytes found by a look that did not answer. */
+  /** Returns the bytes that {@link #read} found, even if they were too few to respond. */
   long bytesFound() {
     return bytes;
   }
 
-  /** Committed records wait for their local write. */
-  boolean writePending() {
-    return writePending;
-  }
-
-  private void slice(int first) {
-    int left = maxBytes();
+  private void readPartitions(long[] deliverUpTo) {
+    long budgetShare = Math.max(1, coordinator.responseBudget().available() / BUDGET_DIVISOR);
+    long maxBytes = Math.min(params.maxBytes(), Math.min(budgetShare, credit.bytes()));
+    int first = coordinator.firstTarget(checks.length);
     for (int n = 0; n < checks.length; n++) {
       int i = (first + n) % checks.length;
       if (!(checks[i] instanceof ReadCheck.Ready readable)) {
         continue;
       }
-      FetchTarget target = targets.get(i);
-      long allowed = credit.of(target.request);
-      if (left <= 0 || !credit.any()) {
-        cutShort = true;
+      if (bytes >= maxBytes || !credit.isAvailable()) {
+        limitReached = true;
         return;
       }
-      if (allowed <= 0) {
-        continue;
-      }
-      FetchSlice slice = slice(i, target, readable.endOffset(), allowed, left);
+      FetchParams.Target target = params.targets().get(i);
+      long allowed = credit.recordsFor(target);
+      FetchSlice slice =
+          allowed > 0 ? slice(i, readable.endOffset(), allowed, maxBytes - bytes) : null;
       if (slice == null) {
         continue;
       }
-      if (bytes > 0 && slice.bytes() > left) {
-        // The log gives at least one batch; only the first of an answer may go over the limit.
+      if (bytes > 0 && bytes + slice.bytes() > maxBytes) {
+        // Only the first batch of a response may exceed the limit (KIP-74).
         slice.release();
-        cutShort = true;
+        limitReached = true;
         return;
       }
-      long position = target.request.getPosition();
-      long newRecords = slice.nextOffset() - position;
+      long records = slice.nextOffset() - target.position();
       slices[i] = slice;
-      deliverUpTo[i] = position + Math.min(allowed, newRecords);
+      deliverUpTo[i] = target.position() + Math.min(allowed, records);
       bytes += slice.bytes();
-      left -= slice.bytes();
-      cutShort |= slice.nextOffset() < readable.endOffset();
-      credit.take(newRecords, slice.bytes());
+      limitReached |= slice.nextOffset() < readable.endOffset();
+      credit.consume(records, slice.bytes());
     }
   }
 
-  private int maxBytes() {
-    int limit = Math.min(context.limits().maxBytes(), context.budget().share());
-    int wanted = request.getMaxBytes() == 0 ? limit : Math.min(request.getMaxBytes(), limit);
-    return credit.maxBytes(wanted);
-  }
-
-  private FetchSlice slice(
-      int i, FetchTarget target, long readableEnd, long allowed, int bytesLeft) {
-    long position = target.request.getPosition();
-    int own = target.request.getMaxBytes();
-    int maxBytes = own == 0 ? bytesLeft : Math.min(own, bytesLeft);
-    long end = allowed < readableEnd - position ? position + allowed : readableEnd;
+  /** Returns at least one batch of a partition, or null if there is none or reading fails. */
+  private FetchSlice slice(int index, long readableEnd, long maxRecords, long maxBytes) {
+    FetchParams.Target target = params.targets().get(index);
+    PartitionLog log = target.partition().log();
+    long position = target.position();
+    long end = position + Math.min(maxRecords, readableEnd - position);
     try {
-      if (target.request.hasUnreadable()) {
-        target.partition.verify(target.request.getUnreadable());
+      if (target.unreadableOffset() >= 0) {
+        log.verifyBatchAt(target.unreadableOffset());
       }
-      FetchSlice slice = target.partition.slice(position, end, maxBytes);
+      FetchSlice slice = log.slice(position, end, (int) Math.min(target.maxBytes(), maxBytes));
       if (slice.isEmpty() && end < readableEnd) {
-        // The next batch is larger than the credit: it goes whole, and alone.
+        // The next batch exceeds the credit, so send only that batch.
         slice.release();
-        slice = target.partition.slice(position, readableEnd, 1);
+        slice = log.slice(position, readableEnd, 1);
       }
-      inspect(slice);
-      if (slice.isEmpty()) {
-        slice.release();
-        return null;
+      if (!slice.isEmpty()) {
+        return slice;
       }
-      return slice;
+      slice.release();
     } catch (IOException | RuntimeException e) {
-      if (e instanceof CorruptLogException damage) {
-        target.partition.reportCorruption(damage);
-      }
-      checks[i] =
-          ReadCheck.failed(
-              ErrorCode.STORAGE_ERROR.toInfo(
-                  target.partition.id() + ": offset " + position + " cannot be read: " + e));
+      checks[index] = new ReadCheck.Failed(target.partition().readFailed(position, e));
       failed = true;
-      return null;
     }
+    return null;
   }
 
-  private void inspect(FetchSlice slice) throws IOException {
-    long controlBatches = context.inspector().controlBatches(slice);
-    if (controlBatches > 0) {
-      context.counters().add(Counter.CONTROL_BATCHES_SERVED, controlBatches);
-    }
-  }
-
-  private FetchedData response() {
-    if (!context.budget().tryTakeBytes(bytes)) {
-      releaseSlices();
-      context.counters().fetchRejected(ErrorCode.THROTTLED);
-      return FetchCoordinator.throttled(
-          "answers of "
-              + context.budget().responseBytes()
-              + " of "
-              + context.budget().maxResponseBytes()
-              + " bytes wait to be sent by this broker");
-    }
-    try {
-      return built();
-    } catch (RuntimeException | Error e) {
-      context.budget().releaseBytes(bytes);
-      throw e;
-    }
-  }
-
-  private FetchedData built() {
-    FetchResponse.Builder response = FetchResponse.newBuilder();
-    List<FetchSlice> inOrder = new ArrayList<>();
-    long[] kept = credit.deliverUpTo(request);
-    long allowed = 0;
+  private List<FetchedData.Result> results(long[] deliverUpTo) {
+    PartitionCounters counters = coordinator.counters;
+    List<FetchedData.Result> results = new ArrayList<>(checks.length);
+    long deliverable = 0;
     for (int i = 0; i < checks.length; i++) {
-      FetchTarget target = targets.get(i);
-      FetchResult.Builder result = target.result();
+      FetchParams.Target target = params.targets().get(i);
       if (checks[i] instanceof ReadCheck.Failed failure) {
-        describe(failure, target, result);
-      } else {
-        if (slices[i] != null) {
-          inOrder.add(slices[i]);
-          target.sent(slices[i].nextOffset());
-          result.setSize(slices[i].bytes()).setDeliverUpTo(deliverUpTo[i]);
-        } else {
-          result.setDeliverUpTo(kept[i]);
-        }
-        allowed += result.getDeliverUpTo() - FetchCredit.notInFlight(target.request);
+        counters.fetchRejected(failure.error().code());
+        counters.countIfFenced(failure.error());
+        results.add(new FetchedData.Result(failure, null, target.position()));
+        continue;
       }
-      response.addResults(result);
+      if (slices[i] != null && !params.group().isEmpty()) {
+        target
+            .partition()
+            .groups()
+            .fetched(params.group(), target.claimEpoch(), slices[i].nextOffset());
+      }
+      deliverable += deliverUpTo[i] - FetchCredit.firstInFlight(target);
+      results.add(new FetchedData.Result(null, slices[i], deliverUpTo[i]));
     }
-    if (request.getPrefetchRecords() > 0 && allowed > request.getPrefetchRecords()) {
-      context.counters().increment(Counter.CREDIT_EXCEEDED);
+    if (deliverable > params.records().limit()) {
+      counters.increment(Counter.CREDIT_EXCEEDED);
     }
-    context.counters().add(Counter.FETCHED_BYTES, bytes);
-    return new FetchedData(response.build(), inOrder, bytes, context.budget());
-  }
-
-  private void describe(ReadCheck.Failed failure, FetchTarget target, FetchResult.Builder result) {
-    result.setError(failure.error());
-    if (failure.recordsLost() > 0) {
-      // It may have moved again since it was counted up to there.
-      result
-          .setRecordsLost(target.notProcessed(failure.recordsLost()))
-          .setLogStart(target.request.getPosition() + failure.recordsLost());
-    }
-    ErrorCode code = ErrorCode.of(failure.error().getCode());
-    if (code == ErrorCode.CLAIM_FENCED || code == ErrorCode.NOT_CLAIMED) {
-      result.setFenceEpoch(target.fenceEpoch());
-      context.counters().increment(Counter.GROUP_REQUESTS_FENCED);
-    }
-    if (failure.truncated() != null) {
-      result.setTruncated(failure.truncated());
-    }
-    context.counters().fetchRejected(ErrorCode.of(failure.error().getCode()));
+    counters.add(Counter.FETCHED_BYTES, bytes);
+    return results;
   }
 
   private void releaseSlices() {
-    for (int i = 0; i < slices.length; i++) {
-      if (slices[i] != null) {
-        slices[i].release();
-        slices[i] = null;
-      }
-    }
+    Arrays.stream(slices).filter(Objects::nonNull).forEach(FetchSlice::release);
   }
 }

@@ -1,145 +1,135 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.FetchPartition;
-import io.millrace.protocol.message.FetchRequest;
-import io.millrace.protocol.message.FetchResponse;
-import io.millrace.protocol.message.ResponseContext;
-import io.netty.util.Timer;
-import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
-import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 
 /**
- * Answers fetches over many partitions at once, now or when there is something to answer with.
+ * Serves fetches, either at once or as long polls that wait for records. It plays the role of
+ * Kafka's fetch purgatory.
  *
- * <p>Owns: the fetches that wait. One timer serves all of them; files are read on the executor,
- * where a fetch has at most one task.
- *
- * <p>Threads: any; {@link #fetch} never blocks.
+ * <p>Thread-safe. {@link #fetch} never blocks, because files are read on a separate executor.
  */
 public final class FetchCoordinator implements AutoCloseable {
 
-  /** What a reader that was refused for lack of room should wait. */
-  static final int THROTTLE_MILLIS = 100;
-
-  /**
-   * @param timer of all waits, with a tick of a few milliseconds
-   * @param readers runs what reads files; bounded by the number of fetches that exist
-   */
-  public record Context(
-      Timer timer,
-      Executor readers,
-      FetchBudget budget,
-      FetchLimits limits,
-      PartitionCounters counters,
-      SliceInspector inspector) {
-
-    public Context {
-      Objects.requireNonNull(timer, "timer");
-      Objects.requireNonNull(readers, "readers");
-      Objects.requireNonNull(budget, "budget");
-      Objects.requireNonNull(limits, "limits");
-      Objects.requireNonNull(counters, "counters");
-      Objects.requireNonNull(inspector, "inspector");
-    }
-  }
+  public static final int DEFAULT_MAX_WAITING = 10_000;
 
   private static final int GOLDEN_RATIO = 0x9E3779B9;
 
-  private final Context context;
+  final Scheduler scheduler;
+  final Executor readers;
+  final PartitionCounters counters;
+  private final ByteBudget responseBudget;
+  private final int maxWaiting;
   private final AtomicInteger rotation = new AtomicInteger();
-  private final Set<PendingFetch> waiting = ConcurrentHashMap.newKeySet();
-  private volatile boolean closed;
 
-  public FetchCoordinator(Context context) {
-    this.context = context;
-  }
+  // Guarded by this.
+  private final Set<PendingFetch> waiting = new HashSet<>();
+  private boolean closed;
 
   /**
-   * @param done gets the answer at most once, on any thread, perhaps before this returns; it must
-   *     release the answer. Never called for a fetch that was cancelled before it had an answer
+   * Creates a coordinator. The caller closes it before stopping the scheduler and the executor.
+   *
+   * @param scheduler ends the waits, with millisecond precision
+   * @param readers reads files; each fetch has at most one task in it
+   * @param responseBudget limits the bytes of responses that are not yet sent
+   * @param maxWaiting limits the number of waiting fetches
    */
-  public FetchHandle fetch(
-      FetchRequest request, PartitionLookup lookup, Consumer<FetchedData> done) {
-    context.counters().increment(PartitionCounters.Counter.FETCHES);
-    ErrorInfo malformed = FetchRequestCheck.rejection(request, context.limits());
-    if (malformed != null) {
-      done.accept(rejected(malformed, 0));
-      return () -> {};
-    }
-    PendingFetch fetch = new PendingFetch(this, context, request, targets(request, lookup), done);
-    fetch.start();
-    return fetch;
-  }
-
-  private static List<FetchTarget> targets(FetchRequest request, PartitionLookup lookup) {
-    List<FetchTarget> targets = new ArrayList<>(request.getPartitionsCount());
-    for (FetchPartition wanted : request.getPartitionsList()) {
-      UUID topicId = PartitionId.fromBytes(wanted.getTopicId());
-      Partition partition = topicId == null ? null : lookup.find(topicId, wanted.getPartition());
-      ErrorInfo missing = null;
-      if (topicId == null) {
-        missing =
-            ErrorCode.UNKNOWN_TOPIC.toInfo(
-                "topic id of " + wanted.getTopicId().size() + " bytes; it must have 16");
-      } else if (partition == null) {
-        missing = lookup.explainMissing(topicId, wanted.getPartition());
-      }
-      targets.add(new FetchTarget(request.getGroup(), wanted, partition, missing));
-    }
-    return targets;
+  public FetchCoordinator(
+      Scheduler scheduler,
+      Executor readers,
+      ByteBudget responseBudget,
+      int maxWaiting,
+      PartitionCounters counters) {
+    this.scheduler = scheduler;
+    this.readers = readers;
+    this.responseBudget = responseBudget;
+    this.maxWaiting = maxWaiting;
+    this.counters = counters;
   }
 
   /**
-   * Which target is served first: spread evenly over time, and not in step with the requests of
-   * several readers that take turns.
+   * Starts a fetch from at least one partition.
+   *
+   * @param done called at most once, on any thread, possibly before this method returns. It must
+   *     release the data.
+   * @return an action that cancels the fetch, unless its result is already being delivered
+   */
+  public Runnable fetch(FetchParams params, Consumer<FetchedData> done) {
+    counters.increment(Counter.FETCHES);
+    PendingFetch fetch = new PendingFetch(this, params, done);
+    fetch.start();
+    return fetch::cancel;
+  }
+
+  /**
+   * Picks the partition to serve first. Fibonacci hashing spreads the choice evenly, even when
+   * several clients alternate in a fixed pattern.
    */
   int firstTarget(int targets) {
-    return Integer.remainderUnsigned(rotation.getAndIncrement() * GOLDEN_RATIO, targets);
+    long fraction = Integer.toUnsignedLong(rotation.getAndIncrement() * GOLDEN_RATIO);
+    return (int) ((fraction * targets) >>> Integer.SIZE);
   }
 
-  /** False when no more can wait; the fetch is then answered at once. */
-  boolean addWaiting(PendingFetch fetch) {
+  /** Registers a waiting fetch. Returns null on success, or else the result that rejects it. */
+  synchronized FetchedData addWaiting(PendingFetch fetch) {
+    if (closed) {
+      return shuttingDown();
+    }
+    if (waiting.size() >= maxWaiting) {
+      return throttled(waiting.size(), maxWaiting, "waiting fetches");
+    }
     waiting.add(fetch);
-    return !closed;
+    return null;
   }
 
-  void removeWaiting(PendingFetch fetch) {
+  synchronized void removeWaiting(PendingFetch fetch) {
     waiting.remove(fetch);
   }
 
-  /** Answers every fetch that waits. The timer and the executor belong to the caller. */
+  /** Returns the number of fetches that are waiting for records. */
+  public synchronized int waiting() {
+    return waiting.size();
+  }
+
+  public int maxWaiting() {
+    return maxWaiting;
+  }
+
+  public ByteBudget responseBudget() {
+    return responseBudget;
+  }
+
+  /** Fails all waiting fetches with {@code SHUTTING_DOWN}. */
   @Override
   public void close() {
-    closed = true;
-    waiting.forEach(fetch -> fetch.complete(shuttingDown()));
+    List<PendingFetch> remaining;
+    synchronized (this) {
+      closed = true;
+      remaining = List.copyOf(waiting);
+    }
+    remaining.forEach(fetch -> fetch.complete(shuttingDown()));
   }
 
-  static FetchedData shuttingDown() {
-    return rejected(ErrorCode.SHUTTING_DOWN.toInfo("the broker is stopping"), 0);
+  FetchedData shuttingDown() {
+    return rejected(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
   }
 
-  static FetchedData failed(Throwable cause) {
-    return rejected(ErrorCode.SERVER_ERROR.toInfo("the fetch failed: " + cause), 0);
+  FetchedData throttled(long used, long limit, String unit) {
+    return rejected(
+        ErrorCode.THROTTLED,
+        "the broker holds %s of %s %s; retry later".formatted(used, limit, unit));
   }
 
-  static FetchedData throttled(String why) {
-    return rejected(ErrorCode.THROTTLED.toInfo(why + "; fetch again later"), THROTTLE_MILLIS);
-  }
-
-  private static FetchedData rejected(ErrorInfo error, int throttleMillis) {
-    return new FetchedData(
-        FetchResponse.newBuilder()
-            .setContext(
-                ResponseContext.newBuilder().setError(error).setThrottleMillis(throttleMillis))
-            .build());
+  FetchedData rejected(ErrorCode code, String message) {
+    counters.fetchRejected(code);
+    return new FetchedData(new PartitionError(code, message), List.of(), responseBudget);
   }
 }

@@ -1,105 +1,88 @@
 package io.millrace.broker.partition;
 
-import io.millrace.protocol.message.FetchPartition;
-import io.millrace.protocol.message.FetchRequest;
+import java.util.Arrays;
+import java.util.List;
 
 /**
- * How much may still be sent to a reader: what it allows less what it says it has and has not
- * processed. The broker keeps no count of its own, so an answer that got lost costs nothing.
+ * Computes how much a fetch may return: credit = limit - in flight.
  *
- * <p>Records are counted, not offsets passed; offsets are dense, so both are the same here. Sending
- * goes on while credit is left, and then by whole batches: the last one may go over it, and {@code
- * deliverUpTo} tells the reader how much of it to keep back. So what an application holds and has
- * not processed never exceeds the limit, and credit of one record is enough to go on.
+ * <p>The client reports both numbers in every request and the broker keeps no count, so a lost
+ * response leaks no credit. Batches are never split. If the next batch is larger than the credit,
+ * it is sent whole, and {@code deliverUpTo} marks the part that the credit covers.
  *
- * <p>Threads: one.
+ * <p>Example with a limit of 10 and a batch that holds offsets 100 to 124:
+ *
+ * <pre>
+ *   position  in flight  credit  sent             deliverUpTo
+ *   100        4          6      the whole batch  100 + 6 = 106
+ *   125       21        -11      nothing          125 - 21 + 10 = 114  (8 were processed)
+ *   125        7          3      the next batch   125 + 3 = 128        (14 more were processed)
+ * </pre>
+ *
+ * <p>A client that obeys {@code deliverUpTo} needs no accounting of its own. The Java client shares
+ * one limit among several brokers, so it enforces that limit itself, in {@code FairCredit}.
  */
 final class FetchCredit {
 
-  private static final long UNLIMITED = Long.MAX_VALUE;
-
-  private final long limit;
-  private final long inFlight;
   private long records;
   private long bytes;
 
-  FetchCredit(FetchRequest request) {
-    limit = orUnlimited(request.getPrefetchRecords());
-    inFlight = request.getInFlightRecords();
-    records = less(limit, inFlight);
-    bytes = less(orUnlimited(request.getPrefetchBytes()), request.getInFlightBytes());
+  FetchCredit(FetchParams params) {
+    records = params.records().credit();
+    bytes = params.bytes().credit();
   }
 
-  private static long orUnlimited(long limit) {
-    return limit == 0 ? UNLIMITED : limit;
-  }
-
-  private static long less(long credit, long used) {
-    return credit == UNLIMITED ? UNLIMITED : credit - used;
-  }
-
-  boolean any() {
+  boolean isAvailable() {
     return records > 0 && bytes > 0;
   }
 
-  /** Records that may be sent of this partition; 0 or less = none. */
-  long of(FetchPartition partition) {
-    long own = less(orUnlimited(partition.getPrefetchRecords()), partition.getInFlightRecords());
-    return bytes > 0 ? Math.min(records, own) : 0;
+  /** Returns how many records the partition may send, which can be zero or negative. */
+  long recordsFor(FetchParams.Target target) {
+    return Math.min(records, target.records().credit());
   }
 
-  int maxBytes(int other) {
-    return (int) Math.min(other, bytes);
+  long bytes() {
+    return bytes;
   }
 
-  void take(long sentRecords, long sentBytes) {
-    records = less(records, sentRecords);
-    bytes = less(bytes, sentBytes);
+  void consume(long sentRecords, long sentBytes) {
+    records -= sentRecords;
+    bytes -= sentBytes;
   }
 
   /**
-   * How far the reader may hand over what it has, per partition and without what is sent now. A
-   * batch that went over the limit left it records to keep back.
+   * Returns each partition's {@code deliverUpTo} for the records that earlier responses sent.
    *
-   * <p>Of the other partitions everything is taken to be handed over, so the sum stays below the
-   * limit whatever the reader did with them. One request after the other over the same partitions
-   * leaves at most one of them with more than the limit kept back, since nothing is sent while the
-   * limit is reached; so one can always go on. A reader that asks in several requests can end with
-   * more, and then the limit is shared out in the order of the request. That is no help to one that
-   * keeps records in hand from one request to the next: it asks for one partition at a time, which
-   * gets all that the limit leaves.
+   * <p>The broker cannot know how many in-flight records of the other partitions are already
+   * delivered, so it assumes that all are. If that leaves nothing for any partition, the limit is
+   * assigned in request order so that the client can make progress.
    */
-  long[] deliverUpTo(FetchRequest request) {
-    int partitions = request.getPartitionsCount();
-    long[] handedOver = new long[partitions];
-    long sum = 0;
-    for (int i = 0; i < partitions; i++) {
-      FetchPartition partition = request.getPartitions(i);
-      long others = inFlight - partition.getInFlightRecords();
-      handedOver[i] = mayHold(partition, limit == UNLIMITED ? UNLIMITED : limit - others);
-      sum += handedOver[i];
+  static long[] deliverUpTo(FetchParams params) {
+    List<FetchParams.Target> targets = params.targets();
+    long[] allowed = new long[targets.size()];
+    for (int i = 0; i < allowed.length; i++) {
+      FetchParams.Window own = targets.get(i).records();
+      long others = Math.max(0, params.records().inFlight() - own.inFlight());
+      allowed[i] = clamp(params.records().limit() - others, own);
     }
-    if (sum == 0) {
-      long left = limit;
-      for (int i = 0; i < partitions; i++) {
-        handedOver[i] = mayHold(request.getPartitions(i), left);
-        left -= handedOver[i];
+    if (Arrays.stream(allowed).allMatch(count -> count == 0)) {
+      long remaining = params.records().limit();
+      for (int i = 0; i < allowed.length; i++) {
+        allowed[i] = clamp(remaining, targets.get(i).records());
+        remaining -= allowed[i];
       }
     }
-    for (int i = 0; i < partitions; i++) {
-      FetchPartition partition = request.getPartitions(i);
-      handedOver[i] += notInFlight(partition);
-    }
-    return handedOver;
+    long[] offsets = new long[allowed.length];
+    Arrays.setAll(offsets, i -> firstInFlight(targets.get(i)) + allowed[i]);
+    return offsets;
   }
 
-  /** Where the records in flight of a partition would begin if none had overtaken another. */
-  static long notInFlight(FetchPartition partition) {
-    return Math.max(0, partition.getPosition() - partition.getInFlightRecords());
+  /** Returns the first in-flight offset, assuming that records are processed in order. */
+  static long firstInFlight(FetchParams.Target target) {
+    return Math.max(0, target.position() - target.records().inFlight());
   }
 
-  private static long mayHold(FetchPartition partition, long allowed) {
-    long own = Math.min(allowed, orUnlimited(partition.getPrefetchRecords()));
-    return Math.max(0, Math.min(own, partition.getInFlightRecords()));
+  private static long clamp(long records, FetchParams.Window own) {
+    return Math.max(0, Math.min(records, Math.min(own.limit(), own.inFlight())));
   }
 }

@@ -1,15 +1,11 @@
 package io.millrace.broker.partition;
 
-/**
- * Somebody who waits for a partition.
- *
- * <p>Threads: called on any thread, the FSM thread included: must return at once.
- */
+/** Listens for changes to a partition. Called on Raft's threads, so it must not block. */
 interface FetchWaiter {
 
-  /** More records can be read than before. */
+  /** The high watermark has advanced. */
   void dataArrived();
 
-  /** Leadership or the partition's life ended or began. */
+  /** Leadership or a claim has changed, the replica has stopped, or a late write has finished. */
   void stateChanged();
 }

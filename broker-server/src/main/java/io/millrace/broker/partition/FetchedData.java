@@ -1,57 +1,60 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.protocol.message.FetchResponse;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * A fetch response: the header, and the batches behind it as file regions, in the order of the
- * header's results.
- *
- * <p>Owns: the slices and their share of the budget. Whoever got it calls {@link #release} once the
- * bytes are sent or given up; it releases the slices too.
+ * The result of a fetch. The batches are regions of segment files, ready for zero-copy transfer.
+ * The receiver must call {@link #release} exactly once, after sending or discarding them.
  */
 public final class FetchedData {
 
-  private final FetchResponse header;
-  private final List<FetchSlice> slices;
-  private final long bytes;
-  private final FetchBudget budget;
+  /**
+   * The result for one partition.
+   *
+   * @param failure null if the partition is readable
+   * @param slice the batches, or null if there are none
+   * @param deliverUpTo the offset, exclusive, up to which the credit allows delivering records
+   */
+  public record Result(ReadCheck.Failed failure, FetchSlice slice, long deliverUpTo) {}
+
+  private final PartitionError error;
+  private final List<Result> results;
+  private final ByteBudget budget;
   private final AtomicBoolean released = new AtomicBoolean();
 
-  FetchedData(FetchResponse header, List<FetchSlice> slices, long bytes, FetchBudget budget) {
-    this.header = header;
-    this.slices = List.copyOf(slices);
-    this.bytes = bytes;
+  FetchedData(PartitionError error, List<Result> results, ByteBudget budget) {
+    this.error = error;
+    this.results = results;
     this.budget = budget;
   }
 
-  /** An answer without batches. */
-  FetchedData(FetchResponse header) {
-    this(header, List.of(), 0, null);
+  /** Returns the error that failed the whole fetch, or null. */
+  public PartitionError error() {
+    return error;
   }
 
-  public FetchResponse header() {
-    return header;
+  /** Returns one result per target in request order, or none if the whole fetch failed. */
+  public List<Result> results() {
+    return results;
   }
 
+  /** Returns the batches of all results, in request order. */
   public List<FetchSlice> slices() {
-    return slices;
+    return results.stream().map(Result::slice).filter(Objects::nonNull).toList();
   }
 
-  /** Of all slices. */
-  public long bytes() {
-    return bytes;
-  }
-
+  /** Releases the segment files and this response's part of the budget. */
   public void release() {
     if (!released.compareAndSet(false, true)) {
-      throw new IllegalStateException("a fetch answer of " + bytes + " bytes is released twice");
+      throw new IllegalStateException("Fetched data was released twice");
     }
-    slices.forEach(FetchSlice::release);
-    if (bytes > 0) {
-      budget.releaseBytes(bytes);
+    for (FetchSlice slice : slices()) {
+      budget.release(slice.bytes());
+      slice.release();
     }
   }
 }

@@ -7,7 +7,6 @@ import io.millrace.broker.state.message.GroupCommandsEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.ErrorInfo;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
@@ -76,18 +75,12 @@ final class GroupCommandBatcher {
       }
     }
     if (delay < 0) {
-      Callbacks.run(
-          done,
-          GroupReply.failed(
-              ErrorCode.THROTTLED.toInfo(
-                  id
-                      + ": "
-                      + MAX_WAITING
-                      + " commits and claims wait for a majority; send again later")));
+      String message = "%s commits and claims are waiting for replication; retry later";
+      Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message, MAX_WAITING)));
     } else if (delay == 0) {
       send();
     } else {
-      environment.delays().after(delay, this::send);
+      environment.scheduler().schedule(delay, this::send);
     }
   }
 
@@ -121,7 +114,7 @@ final class GroupCommandBatcher {
     sequencer.appendGroupCommands(
         ControlBatch.encode(type(batch), entry.build()),
         outcomes::addAll,
-        error -> ended(batch, outcomes, error));
+        error -> complete(batch, outcomes, error));
   }
 
   private static ControlType type(List<Waiting> batch) {
@@ -137,11 +130,11 @@ final class GroupCommandBatcher {
     return type;
   }
 
-  private void ended(List<Waiting> batch, List<GroupOutcome> outcomes, ErrorInfo error) {
-    boolean applied = error.getCode() == ErrorCode.NONE.number();
+  private void complete(List<Waiting> batch, List<GroupOutcome> outcomes, PartitionError error) {
     for (int i = 0; i < batch.size(); i++) {
-      Callbacks.run(
-          batch.get(i).done, applied ? GroupReply.of(outcomes.get(i)) : GroupReply.failed(error));
+      GroupReply reply = error == null ? GroupReply.of(outcomes.get(i)) : GroupReply.failed(error);
+      count(batch.get(i).command, reply);
+      Callbacks.run(batch.get(i).done, reply);
     }
     long delay;
     synchronized (waiting) {
@@ -152,24 +145,27 @@ final class GroupCommandBatcher {
       delay = delayMillis();
     }
     // Never at once: this can be the FSM thread, which must not wait for the order of proposals.
-    environment.delays().after(Math.max(1, delay), this::send);
+    environment.scheduler().schedule(Math.max(1, delay), this::send);
   }
 
   /** The partition stops: refuses what waits. */
   void stop() {
-    List<Waiting> left;
+    List<Waiting> abandoned;
     synchronized (waiting) {
-      left = new ArrayList<>(waiting);
+      abandoned = new ArrayList<>(waiting);
       waiting.clear();
     }
-    ErrorInfo stopped = ErrorCode.NOT_READY.toInfo(id + ": the replica stops; ask again");
-    left.forEach(each -> Callbacks.run(each.done, GroupReply.failed(stopped)));
+    PartitionError stopped = id.error(ErrorCode.NOT_READY, "the replica is stopping; retry");
+    abandoned.forEach(each -> Callbacks.run(each.done, GroupReply.failed(stopped)));
   }
 
-  /** Commands that wait for the next entry. */
-  int waiting() {
-    synchronized (waiting) {
-      return waiting.size();
+  private void count(GroupCommand command, GroupReply reply) {
+    if (reply.error() != null) {
+      environment.counters().countIfFenced(reply.error());
+    } else if (command.hasClaim()) {
+      environment.counters().increment(Counter.CLAIMS_ACCEPTED);
+    } else if (command.hasCommit()) {
+      environment.counters().increment(Counter.COMMITS_ACCEPTED);
     }
   }
 }

@@ -1,11 +1,9 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.partition.PartitionCounters.Counter;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.raft.ProposalCallback;
-import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.state.ConsumerGroupTable;
-import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProcessedOffsets;
@@ -14,484 +12,280 @@ import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.ClaimPartition;
-import io.millrace.protocol.message.ClaimResult;
-import io.millrace.protocol.message.CommitPartition;
-import io.millrace.protocol.message.CommitResult;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.GroupEraseResult;
-import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.protocol.message.OffsetRange;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
 /**
- * Claims and committed offsets of groups at one partition: what members and tools ask of its
- * leader.
+ * Serves the claims and offset commits of consumer groups at a partition's leader.
  *
- * <p>Owns: the commands on their way into the log, and what is remembered of fetches and of when
- * records were appended. The table itself is part of the partition's replicated state.
+ * <p>Each command is an entry in the partition's own Raft log, so it is as durable as a record. The
+ * reply is sent when {@link ConsumerGroupTable} has applied it. Every command is safe to retry. See
+ * {@code docs/inside/groups.md}.
  *
- * <p>Threads: any; {@link #applied} and {@link #timeApplied} on the FSM thread.
- *
- * <p>Durability: a claim or commit is answered when its entry is applied, so it is on a majority.
- *
- * <p>Errors: see {@code docs/inside/groups.md}; refusals are certain, everything can be sent again.
+ * <p>Thread-safe. Callbacks run exactly once, on any thread.
  */
 public final class GroupOffsetManager {
 
-  /** Groups that a leader lets in; replicas keep what the log says. */
+  /** Enforced by the leader only. Replicas always apply what the log contains. */
   static final int MAX_GROUPS = 10_000;
 
   static final int MAX_METADATA_CHARS = 4096;
 
+  /**
+   * A group's progress in this partition.
+   *
+   * @param error null on success; otherwise the other values must not be used
+   * @param fetchedUpTo the offset after the last record sent to the claim's holder, or -1 if
+   *     unknown
+   * @param lagMillis the age of the oldest unprocessed record
+   */
+  public record Progress(
+      PartitionError error,
+      GroupOffsets offsets,
+      long logStartOffset,
+      long highWatermark,
+      long fetchedUpTo,
+      long lagRecords,
+      long lagMillis) {
+
+    /**
+     * Returns the time until retention may delete an unprocessed record, or -1 if it never will.
+     */
+    public long retentionLeftMillis(long retentionMillis) {
+      return lagRecords == 0 || retentionMillis == 0
+          ? -1
+          : Math.max(0, retentionMillis - lagMillis);
+    }
+  }
+
+  /** Kept in memory for diagnostics only. A new leader learns it from the next fetch. */
+  private record FetchPosition(long claimEpoch, long term, long offset) {}
+
   private final Partition partition;
   private final ConsumerGroupTable table;
   private final PartitionEnvironment environment;
-  private final RaftGroup raft;
-  private final PartitionLog log;
-  private final GroupCommandBatcher writes;
+  private final GroupCommandBatcher batcher;
   private final LogTimeline timeline = new LogTimeline();
-  private final GroupFetchPositions sent = new GroupFetchPositions();
+  private final Map<String, FetchPosition> fetchPositions = new ConcurrentHashMap<>();
 
   GroupOffsetManager(
       Partition partition,
       ConsumerGroupTable table,
       Sequencer sequencer,
-      PartitionEnvironment environment,
-      RaftGroup raft,
-      PartitionLog log) {
+      PartitionEnvironment environment) {
     this.partition = partition;
     this.table = table;
     this.environment = environment;
-    this.raft = raft;
-    this.log = log;
-    this.writes = new GroupCommandBatcher(partition.id(), sequencer, environment);
+    this.batcher = new GroupCommandBatcher(partition.id(), sequencer, environment);
   }
 
-  // ------------------------------------------------------------------------------------ requests
-
-  /**
-   * Makes a claim the newest one, and says where its owner starts.
-   *
-   * @param done gets the result exactly once, on any thread
-   */
-  public void claim(
-      String group, String member, ClaimPartition request, Consumer<ClaimResult> done) {
-    ErrorInfo rejection = partition.checkLeader();
-    if (rejection == null && (request.getEpoch() < 1 || member.isEmpty())) {
-      rejection =
-          malformed(
-              group,
-              "claim of member '"
-                  + member
-                  + "' with epoch "
-                  + request.getEpoch()
-                  + ": both needed");
-    }
-    if (rejection == null && member.length() > GroupNames.MAX_CHARS) {
-      rejection =
-          malformed(
-              group,
-              "claim of a member whose name has "
-                  + member.length()
-                  + " characters; at most "
-                  + GroupNames.MAX_CHARS);
-    }
-    if (rejection == null) {
-      rejection = roomFor(group);
-    }
-    if (rejection != null) {
-      Callbacks.run(done, claimResult().setError(rejection).build());
-      return;
-    }
-    ClaimCommand claim =
-        ClaimCommand.newBuilder()
-            .setEpoch(request.getEpoch())
-            .setMember(member)
-            .setStart(request.getStart())
-            .setStartOffset(request.getStartOffset())
-            .build();
-    writes.submit(
-        GroupCommand.newBuilder().setGroup(group).setClaim(claim).build(),
-        reply -> Callbacks.run(done, claimed(reply)));
+  /** Makes a member the partition's owner and fences all older claims. */
+  public void claim(String group, ClaimCommand claim, Consumer<GroupReply> done) {
+    PartitionError error =
+        claim.getEpoch() < 1 || claim.getMember().isEmpty()
+            ? malformed(group, "a claim needs a member and a positive epoch")
+            : checkCapacity(group);
+    submit(GroupCommand.newBuilder().setGroup(group).setClaim(claim), error, done);
   }
 
-  private ClaimResult claimed(GroupReply reply) {
-    ClaimResult.Builder result = claimResult();
-    count(reply, Counter.CLAIMS_ACCEPTED);
-    if (reply.rejection() != null) {
-      result.setError(reply.rejection());
+  /** Commits processed offsets. The commit time is set here. */
+  public void commit(String group, CommitCommand commit, Consumer<GroupReply> done) {
+    CommitCommand.Builder stored = commit.toBuilder().setTimeMillis(now());
+    // Dropping the ranges only causes redelivery. A rewind keeps them, because it replaces ranges
+    // that were already committed.
+    if (!commit.getRewind() && environment.groupBudget().available() <= 0) {
+      stored.clearRanges();
     }
-    GroupOutcome outcome = reply.outcome();
-    if (outcome == null) {
-      return result.build();
-    }
-    GroupOffsets now = outcome.after();
-    result
-        .setFenceEpoch(now.fenceEpoch())
-        .setHolder(now.held() ? now.member() : "")
-        .setLogStart(outcome.logStartOffset())
-        .setCommittedEnd(outcome.highWatermark());
-    if (outcome.accepted()) {
-      result
-          .setOffset(now.processed().offset())
-          .addAllProcessed(ranges(now.processed()))
-          .setRecordsLost(now.processed().countUnprocessed(0, outcome.logStartOffset()))
-          .setStarted(outcome.started())
-          .setMetadata(now.metadata());
-    }
-    return result.build();
+    submit(
+        GroupCommand.newBuilder().setGroup(group).setCommit(stored),
+        checkCommit(group, commit),
+        done);
   }
 
-  /** As {@link #claim}, for what is processed. */
-  public void commit(
-      String group, String member, CommitPartition request, Consumer<CommitResult> done) {
-    ErrorInfo rejection = partition.checkLeader();
-    if (rejection == null) {
-      rejection = commitRefusal(group, request);
-    }
-    if (rejection != null) {
-      CommitResult.Builder rejected = commitResult().setError(rejection);
-      if (rejection.getCode() == ErrorCode.CLAIM_FENCED.number()) {
-        environment.counters().increment(Counter.GROUP_REQUESTS_FENCED);
-        rejected.setFenceEpoch(fenceEpoch(group));
-      }
-      Callbacks.run(done, rejected.build());
-      return;
-    }
-    CommitCommand.Builder commit =
-        CommitCommand.newBuilder()
-            .setClaimEpoch(request.getClaimEpoch())
-            .setOffset(request.getOffset())
-            .setRewind(request.getRewind())
-            .setRelease(request.getRelease())
-            .setMetadata(request.getMetadata())
-            .setFenceEpoch(request.getFenceEpoch())
-            .setTimeMillis(now());
-    // Without them records come again; behind a rewind that would be some that were handled.
-    if (request.getRewind() || !environment.groupBudget().isUsedUp()) {
-      for (OffsetRange range : request.getProcessedList()) {
-        commit.addRanges(range.getFirst()).addRanges(range.getEnd());
-      }
-    }
-    writes.submit(
-        GroupCommand.newBuilder().setGroup(group).setCommit(commit).build(),
-        reply -> Callbacks.run(done, committed(reply)));
+  /** Deletes a group's offsets. The fence epoch is kept, to reject claims that arrive late. */
+  public void erase(String group, long fenceEpoch, Consumer<GroupReply> done) {
+    PartitionError error =
+        fenceEpoch < 1 ? malformed(group, "fence epoch " + fenceEpoch + " is not positive") : null;
+    EraseCommand.Builder erase = EraseCommand.newBuilder().setFenceEpoch(fenceEpoch);
+    submit(GroupCommand.newBuilder().setGroup(group).setErase(erase), error, done);
   }
 
-  private ErrorInfo commitRefusal(String group, CommitPartition request) {
-    if (request.getClaimEpoch() < 0 || request.getFenceEpoch() < 0) {
+  private void submit(
+      GroupCommand.Builder command, PartitionError invalid, Consumer<GroupReply> done) {
+    PartitionError notLeader = partition.checkLeader();
+    PartitionError error = notLeader != null ? notLeader : invalid;
+    if (error == null) {
+      batcher.submit(command.build(), done);
+    } else {
+      environment.counters().countIfFenced(error);
+      Callbacks.run(done, GroupReply.failed(error));
+    }
+  }
+
+  private PartitionError checkCommit(String group, CommitCommand commit) {
+    long claimEpoch = commit.getClaimEpoch();
+    if (claimEpoch < 0 || commit.getFenceEpoch() < 0) {
+      return malformed(group, "epochs must not be negative");
+    }
+    if (claimEpoch != 0 && commit.getFenceEpoch() != 0) {
+      return malformed(group, "a commit has a claim epoch or a fence epoch, not both");
+    }
+    int length = commit.getMetadata().length();
+    if (length > MAX_METADATA_CHARS) {
       return malformed(
-          group,
-          "claim_epoch is "
-              + request.getClaimEpoch()
-              + " and fence_epoch "
-              + request.getFenceEpoch()
-              + "; they must not be negative");
+          group, "the metadata has " + length + " characters; the limit is " + MAX_METADATA_CHARS);
     }
-    if (request.getClaimEpoch() != 0 && request.getFenceEpoch() != 0) {
-      return malformed(group, "a commit has a claim_epoch or a fence_epoch, not both");
+    String problem = ProcessedOffsets.validate(commit.getOffset(), commit.getRangesList());
+    if (problem != null) {
+      return malformed(group, problem);
     }
-    if (request.getMetadata().length() > MAX_METADATA_CHARS) {
-      return malformed(
-          group,
-          "metadata of "
-              + request.getMetadata().length()
-              + " characters; at most "
-              + MAX_METADATA_CHARS
-              + " are stored");
+    DiskSpace disk = environment.diskSpace();
+    if (disk.level() == DiskSpace.Level.CRITICAL) {
+      String message = "the leader's disk is full (%s bytes free); delete records or add space";
+      return partition.id().error(ErrorCode.DISK_FULL, message, disk.freeBytes());
     }
-    List<Long> bounds = new ArrayList<>(2 * request.getProcessedCount());
-    for (OffsetRange range : request.getProcessedList()) {
-      bounds.add(range.getFirst());
-      bounds.add(range.getEnd());
+    if (claimEpoch == 0) {
+      return checkCapacity(group);
     }
-    String fault = ProcessedOffsets.validate(request.getOffset(), bounds);
-    if (fault != null) {
-      return malformed(group, fault);
-    }
-    String disk = environment.appendBudget().criticalDisk();
-    if (disk != null) {
-      return ErrorCode.DISK_FULL.toInfo(
-          partition.id() + ": the disk of its leader is full: " + disk);
-    }
-    return request.getClaimEpoch() == 0 ? roomFor(group) : claimRefusal(group, request);
+    // Fence epochs never decrease, so a fenced commit can be rejected without a log entry.
+    return claimEpoch < fenceEpoch(group) ? checkClaim(group, claimEpoch) : null;
   }
 
-  /** A commit that the log would refuse for sure is refused here: fences never go back. */
-  private ErrorInfo claimRefusal(String group, CommitPartition request) {
-    GroupOffsets known = table.get(group);
-    return known == null || request.getClaimEpoch() >= known.fenceEpoch()
-        ? null
-        : fenced(group, request.getClaimEpoch(), known);
-  }
-
-  private CommitResult committed(GroupReply reply) {
-    CommitResult.Builder result = commitResult();
-    count(reply, Counter.COMMITS_ACCEPTED);
-    if (reply.rejection() != null) {
-      result.setError(reply.rejection());
-    }
-    if (reply.outcome() != null) {
-      GroupOffsets now = reply.outcome().after();
-      result.setFenceEpoch(now.fenceEpoch()).setHolder(now.held() ? now.member() : "");
-      if (now.processed() != null) {
-        result.setOffset(now.processed().offset());
-      }
-    }
-    return result.build();
-  }
-
-  /** Forgets a group here, but for the fence that keeps late claims out. */
-  public void erase(String group, long fenceEpoch, Consumer<GroupEraseResult> done) {
-    ErrorInfo rejection = partition.checkLeader();
-    if (rejection == null && fenceEpoch < 1) {
-      rejection = malformed(group, "fence_epoch is " + fenceEpoch + "; it must be at least 1");
-    }
-    if (rejection != null) {
-      Callbacks.run(done, eraseResult().setError(rejection).build());
-      return;
-    }
-    writes.submit(
-        GroupCommand.newBuilder()
-            .setGroup(group)
-            .setErase(EraseCommand.newBuilder().setFenceEpoch(fenceEpoch))
-            .build(),
-        reply -> {
-          GroupEraseResult.Builder result = eraseResult();
-          if (reply.rejection() != null) {
-            result.setError(reply.rejection());
-          }
-          Callbacks.run(done, result.build());
-        });
-  }
-
-  private ErrorInfo roomFor(String group) {
-    if (table.get(group) != null) {
+  private PartitionError checkCapacity(String group) {
+    if (knows(group)) {
       return null;
     }
     if (table.size() >= MAX_GROUPS) {
-      return ErrorCode.REJECTED.toInfo(
-          partition.id()
-              + ": offsets of "
-              + table.size()
-              + " groups are kept here, the limit is "
-              + MAX_GROUPS
-              + "; delete groups that nobody uses");
+      String message = "the limit of %s consumer groups is reached; delete unused groups";
+      return partition.id().error(ErrorCode.REJECTED, message, MAX_GROUPS);
     }
-    return environment.groupBudget().isUsedUp()
-        ? ErrorCode.REJECTED.toInfo(
-            partition.id()
-                + ": the offsets of groups take "
-                + environment.groupBudget().usedBytes()
-                + " of "
-                + environment.groupBudget().limitBytes()
-                + " bytes of the leader's memory; delete groups that nobody uses, or give it more"
-                + " heap")
-        : null;
+    ByteBudget budget = environment.groupBudget();
+    if (budget.available() <= 0) {
+      String message = "group offsets use %s of %s bytes; delete unused groups or enlarge the heap";
+      return partition.id().error(ErrorCode.REJECTED, message, budget.used(), budget.limit());
+    }
+    return null;
   }
 
-  private void count(GroupReply reply, Counter taken) {
-    ErrorInfo rejection = reply.rejection();
-    if (rejection == null) {
-      environment.counters().increment(taken);
-    } else if (rejection.getCode() == ErrorCode.CLAIM_FENCED.number()
-        || rejection.getCode() == ErrorCode.NOT_CLAIMED.number()) {
-      environment.counters().increment(Counter.GROUP_REQUESTS_FENCED);
+  /** Returns null if the claim with this epoch currently owns the partition. */
+  PartitionError checkClaim(String group, long claimEpoch) {
+    GroupOffsets offsets = offsets(group);
+    if (claimEpoch < offsets.fenceEpoch()) {
+      return error(ErrorCode.CLAIM_FENCED, group, offsets.describeFenced(claimEpoch));
     }
+    if (claimEpoch > offsets.fenceEpoch() || !offsets.held()) {
+      return error(ErrorCode.NOT_CLAIMED, group, offsets.describeNotClaimed(claimEpoch));
+    }
+    return null;
   }
 
-  // --------------------------------------------------------------------------------------- reads
+  private PartitionError malformed(String group, String message) {
+    return error(ErrorCode.MALFORMED_REQUEST, group, message);
+  }
 
-  /** Groups with an offset or a claim here, in no order. */
+  private PartitionError error(ErrorCode code, String group, String message) {
+    return partition.id().error(code, "group %s: %s", group, message);
+  }
+
+  /** Returns the groups that have an offset or a claim here, in no particular order. */
   public List<String> names() {
     return table.names();
   }
 
-  /** The first of {@link #names} in their order behind one of them; empty = from the first on. */
-  public List<String> namesAfter(String after, int atMost) {
-    return table.names().stream()
+  /** Returns one page of the sorted {@link #names}. An empty {@code after} selects the first. */
+  public List<String> namesAfter(String after, int maxNames) {
+    return names().stream()
         .filter(name -> name.compareTo(after) > 0)
         .sorted()
-        .limit(atMost)
+        .limit(maxNames)
         .toList();
   }
 
-  /** True if there is anything of the group here, be it only the fence of a deleted one. */
+  /** Returns true if the group has any state here, including the fence of a deleted group. */
   public boolean knows(String group) {
     return table.get(group) != null;
   }
 
-  /**
-   * What is known of a group; fresh, or an error.
-   *
-   * @param retentionMillis age at which records of the topic go, 0 = never
-   */
-  public OffsetFetchResult read(String group, long retentionMillis) {
-    ErrorInfo notServing = partition.checkLeader();
-    if (notServing != null) {
-      return fetchResult().setError(notServing).build();
-    }
-    GroupOffsets known = table.get(group);
-    OffsetFetchResult.Builder result =
-        fetchResult().setGroup(group).setSentEnd(GroupFetchPositions.UNKNOWN);
-    if (known != null) {
-      result.setFenceEpoch(known.fenceEpoch()).setHolder(known.held() ? known.member() : "");
-      if (known.held()) {
-        result.setSentEnd(sent.end(group, known.fenceEpoch(), partition.leaderTerm()));
-      }
-    }
-    long logStartOffset = partition.logStartOffset();
+  private GroupOffsets offsets(String group) {
+    return Objects.requireNonNullElse(table.get(group), GroupOffsets.NONE);
+  }
+
+  /** Returns the newest epoch that has claimed or fenced the partition, or 0. */
+  public long fenceEpoch(String group) {
+    return offsets(group).fenceEpoch();
+  }
+
+  /** Counts the offsets in {@code [from, to)} that the group has not committed. */
+  public long countUnprocessed(String group, long from, long to) {
+    ProcessedOffsets processed = offsets(group).processed();
+    return processed == null ? to - from : processed.countUnprocessed(from, to);
+  }
+
+  /** Returns the group's progress, with an error unless a majority confirms that it is current. */
+  public Progress read(String group) {
+    PartitionError notLeader = partition.checkLeader();
+    GroupOffsets offsets = offsets(group);
+    ProcessedOffsets processed = offsets.processed();
+    long start = partition.logStartOffset();
     long end = partition.highWatermark();
-    result.setLogStart(logStartOffset).setCommittedEnd(end);
-    if (known != null && known.processed() != null) {
-      describe(known, logStartOffset, end, retentionMillis, result);
-    }
-    // After the values were read: leadership held when they were.
-    ErrorInfo notFresh = notFresh();
-    return notFresh == null ? result.build() : fetchResult().setError(notFresh).build();
+    long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
+    long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
+    PartitionError error = notLeader != null ? notLeader : partition.confirmLeader();
+    return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
 
-  /** Null when a majority confirms that what was read here before this call was the newest. */
-  public ErrorInfo notFresh() {
-    boolean confirmed = raft.hasQuorumContact();
-    ErrorInfo notServing = partition.checkLeader();
-    if (notServing != null || confirmed) {
-      return notServing;
-    }
-    return ErrorCode.NOT_READY.toInfo(
-        partition.id() + ": no majority confirms this leader, so its offsets may be old");
-  }
-
-  private void describe(
-      GroupOffsets known,
-      long logStartOffset,
-      long end,
-      long retentionMillis,
-      OffsetFetchResult.Builder result) {
-    ProcessedOffsets processed = known.processed();
-    long lag = processed.countUnprocessed(logStartOffset, end);
-    long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(logStartOffset));
-    result
-        .setCommitted(true)
-        .setOffset(processed.offset())
-        .addAllProcessed(ranges(processed))
-        .setMetadata(known.metadata())
-        .setCommitLogTimeMillis(known.commitTimeMillis())
-        .setLagRecords(lag)
-        .setLagMillis(age)
-        .setRecordsLost(processed.countUnprocessed(0, logStartOffset))
-        .setRetentionLeftMillis(
-            lag == 0 || retentionMillis == 0 ? -1 : Math.max(0, retentionMillis - age));
-  }
-
-  /**
-   * How long it takes at least until retention by age may take something that a group has not
-   * processed; for gauges, so without asking whether this leader is still one.
-   *
-   * @param retentionMillis as for {@link #read}
-   * @return -1 = never, or there is nothing
-   */
+  /** Returns {@link Progress#retentionLeftMillis} for gauges, which tolerate stale values. */
   public long retentionLeftMillis(String group, long retentionMillis) {
-    GroupOffsets known = table.get(group);
-    if (retentionMillis == 0 || known == null || known.processed() == null) {
-      return -1;
-    }
-    long logStartOffset = partition.logStartOffset();
-    ProcessedOffsets processed = known.processed();
-    return processed.countUnprocessed(logStartOffset, partition.highWatermark()) == 0
-        ? -1
-        : Math.max(0, retentionMillis - ageMillis(processed.firstUnprocessed(logStartOffset)));
+    return retentionMillis == 0 ? -1 : read(group).retentionLeftMillis(retentionMillis);
   }
 
   private long ageMillis(long offset) {
-    long appended = timeline.timeOf(offset, log.prefix().segments());
+    long appended = timeline.timeOf(offset, partition.log().prefix().segments());
     return appended == LogTimeline.UNKNOWN ? 0 : Math.max(0, now() - appended);
   }
 
-  /** Log time if a TIME entry were written now. */
+  /** Returns what the log time would be if a TIME entry were appended now. */
   private long now() {
     return Math.max(partition.logTime(), environment.clock().millis());
   }
 
-  /** Why a fetch with this claim is refused; null = it is the one in force. */
-  ErrorInfo fetchRefusal(String group, long claimEpoch) {
-    GroupOffsets known = table.get(group);
-    long fence = known == null ? 0 : known.fenceEpoch();
-    if (claimEpoch < fence) {
-      return fenced(group, claimEpoch, known);
-    }
-    if (claimEpoch > fence) {
-      return notClaimed(group, claimEpoch, "which was never made here; the newest is " + fence);
-    }
-    return known != null && known.held()
-        ? null
-        : notClaimed(group, claimEpoch, "which has been released");
+  /** Records that the claim's holder has been sent all records below {@code offset}. */
+  void fetched(String group, long claimEpoch, long offset) {
+    fetchPositions.merge(
+        group,
+        new FetchPosition(claimEpoch, partition.leaderTerm(), offset),
+        (old, next) -> old.term == next.term && old.claimEpoch > claimEpoch ? old : next);
   }
 
-  private ErrorInfo fenced(String group, long epoch, GroupOffsets known) {
-    return ErrorCode.CLAIM_FENCED.toInfo(
-        partition.id()
-            + ": group "
-            + group
-            + ": claim "
-            + epoch
-            + " is older than epoch "
-            + known.fenceEpoch()
-            + (known.held() ? " of member " + known.member() : ""));
+  private long fetchedUpTo(String group, GroupOffsets offsets) {
+    FetchPosition position = offsets.held() ? fetchPositions.get(group) : null;
+    boolean current =
+        position != null
+            && position.claimEpoch == offsets.fenceEpoch()
+            && position.term == partition.leaderTerm();
+    return current ? position.offset : -1;
   }
 
-  private ErrorInfo notClaimed(String group, long epoch, String why) {
-    return ErrorCode.NOT_CLAIMED.toInfo(
-        partition.id() + ": group " + group + ": claim " + epoch + ", " + why);
-  }
-
-  long fenceEpoch(String group) {
-    GroupOffsets known = table.get(group);
-    return known == null ? 0 : known.fenceEpoch();
-  }
-
-  /** A fetch with this claim, which is in force, has or gets everything below an offset. */
-  void sent(String group, long claimEpoch, long end) {
-    sent.update(group, claimEpoch, partition.leaderTerm(), end);
-  }
-
-  /** Records of a range that a group has not committed as processed. */
-  long missing(String group, long from, long to) {
-    GroupOffsets known = table.get(group);
-    return known == null || known.processed() == null
-        ? to - from
-        : known.processed().countUnprocessed(from, to);
-  }
-
-  // ------------------------------------------------------------------------------- state machine
-
-  /**
-   * Commands were applied.
-   *
-   * @return true when a claim that was in force may be so no longer
-   */
+  /** Called on the apply thread. Returns true if the commands may have ended a claim. */
   boolean applied(
       List<GroupCommand> commands, List<GroupOutcome> outcomes, ProposalCallback local) {
     if (local instanceof Proposal.OfCommand own && own.outcomes != null) {
       own.outcomes.accept(outcomes);
     }
+    boolean claimEnded = false;
     for (int i = 0; i < outcomes.size(); i++) {
       GroupCommand command = commands.get(i);
       if (command.hasErase()) {
-        sent.remove(command.getGroup());
+        fetchPositions.remove(command.getGroup());
       }
-      boolean fences =
-          !command.hasCommit()
-              || command.getCommit().getFenceEpoch() != 0
-              || command.getCommit().getRelease();
-      if (fences && outcomes.get(i).accepted()) {
-        return true;
-      }
+      CommitCommand commit = command.getCommit();
+      boolean fences = !command.hasCommit() || commit.getFenceEpoch() != 0 || commit.getRelease();
+      claimEnded |= fences && outcomes.get(i).accepted();
     }
-    return false;
+    return claimEnded;
   }
 
   void timeApplied(long nextOffset, long logTime) {
@@ -499,49 +293,7 @@ public final class GroupOffsetManager {
   }
 
   void stop() {
-    writes.stop();
+    batcher.stop();
     table.discard();
-  }
-
-  // ------------------------------------------------------------------------------------- results
-
-  private ClaimResult.Builder claimResult() {
-    return ClaimResult.newBuilder()
-        .setTopicId(partition.id().topicIdBytes())
-        .setPartition(partition.id().partition())
-        .setTerm(partition.leaderTerm());
-  }
-
-  private CommitResult.Builder commitResult() {
-    return CommitResult.newBuilder()
-        .setTopicId(partition.id().topicIdBytes())
-        .setPartition(partition.id().partition());
-  }
-
-  private GroupEraseResult.Builder eraseResult() {
-    return GroupEraseResult.newBuilder()
-        .setTopicId(partition.id().topicIdBytes())
-        .setPartition(partition.id().partition());
-  }
-
-  private OffsetFetchResult.Builder fetchResult() {
-    return OffsetFetchResult.newBuilder()
-        .setTopicId(partition.id().topicIdBytes())
-        .setTopic(partition.id().topicName())
-        .setPartition(partition.id().partition())
-        .setTerm(partition.leaderTerm());
-  }
-
-  private static List<OffsetRange> ranges(ProcessedOffsets processed) {
-    List<OffsetRange> ranges = new ArrayList<>(processed.ranges());
-    for (int i = 0; i < processed.ranges(); i++) {
-      ranges.add(
-          OffsetRange.newBuilder().setFirst(processed.first(i)).setEnd(processed.end(i)).build());
-    }
-    return ranges;
-  }
-
-  private ErrorInfo malformed(String group, String text) {
-    return ErrorCode.MALFORMED_REQUEST.toInfo(partition.id() + ": group " + group + ": " + text);
   }
 }

@@ -1,29 +1,21 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.state.GroupOutcome;
-import io.millrace.protocol.message.ErrorInfo;
 
 /**
- * What became of one command of a group.
+ * The result of a claim, an offset commit or a group deletion.
  *
- * @param outcome what it did in the log; null when it is not known to be there
- * @param error why not, then; it says whether it may still get there
+ * @param error null if the command was accepted
+ * @param outcome the command's effect, or null if it is not known to have reached the log
  */
-record GroupReply(GroupOutcome outcome, ErrorInfo error) {
+public record GroupReply(PartitionError error, GroupOutcome outcome) {
 
   static GroupReply of(GroupOutcome outcome) {
-    return new GroupReply(outcome, null);
+    return new GroupReply(
+        outcome.accepted() ? null : new PartitionError(outcome.error(), outcome.text()), outcome);
   }
 
-  static GroupReply failed(ErrorInfo error) {
-    return new GroupReply(null, error);
-  }
-
-  /** Null when the command was taken. */
-  ErrorInfo rejection() {
-    if (outcome == null) {
-      return error;
-    }
-    return outcome.accepted() ? null : outcome.error().toInfo(outcome.text());
+  static GroupReply failed(PartitionError error) {
+    return new GroupReply(error, null);
   }
 }

@@ -1,149 +1,161 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.raft.RaftGroup;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.ErrorInfo;
 import java.util.ArrayDeque;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.Supplier;
+import java.util.function.LongSupplier;
 
 /**
- * The proposals of one partition that are not settled, and how many more there may be. The limits
- * keep raft from ever rejecting one proposal and taking the next, and its heap bounded: raft keeps
- * an entry until it is applied and the local log has it, whichever is later.
+ * Tracks a partition's unfinished proposals and decides whether another one fits.
  *
- * <p>Owns: the partition's share of the broker's append budget.
+ * <p>Raft keeps an entry on the heap until it is both applied and written locally, so the limits
+ * count it that long. They also keep Raft's queue from overflowing, which would reject one batch
+ * but accept the next.
  *
- * <p>Threads: guarded by the sequencer's state lock.
+ * <p>Guarded by the sequencer's state lock.
  */
 final class InFlightProposals {
 
-  /** Applied, and still to be written here: others were a majority without this disk. */
+  private static final String DISK_REMEDY = "delete records or topics, or add disk space";
+
+  /** An entry that the followers committed before the leader's own disk had written it. */
   private record Unwritten(long index, int bytes) {}
 
   private final PartitionId id;
   private final PartitionSettings settings;
-  private final AppendBudget budget;
-  private final PartitionSizeLimit limit;
-  private final Supplier<List<Integer>> votersWithoutRoom;
+  private final ByteBudget budget;
+  private final DiskSpace diskSpace;
+  private final RaftGroup raft;
+  private final LongSupplier storedBytes;
   private final Set<Proposal> proposals = new HashSet<>();
   private final Deque<Unwritten> unwritten = new ArrayDeque<>();
+  private long maxPartitionBytes;
   private long writtenIndex;
   private long bytes;
 
+  /**
+   * @param storedBytes the size of the record batches in the log. Control entries do not count,
+   *     because size-based retention could never free space for them.
+   */
   InFlightProposals(
       PartitionId id,
       PartitionSettings settings,
-      AppendBudget budget,
-      PartitionSizeLimit limit,
-      Supplier<List<Integer>> votersWithoutRoom) {
+      PartitionEnvironment environment,
+      RaftGroup raft,
+      LongSupplier storedBytes) {
     this.id = id;
     this.settings = settings;
-    this.budget = budget;
-    this.limit = limit;
-    this.votersWithoutRoom = votersWithoutRoom;
+    this.budget = environment.appendBudget();
+    this.diskSpace = environment.diskSpace();
+    this.raft = raft;
+    this.storedBytes = storedBytes;
+    this.maxPartitionBytes = settings.maxPartitionBytes();
+  }
+
+  void setMaxPartitionBytes(long maxBytes) {
+    maxPartitionBytes = maxBytes;
   }
 
   /**
-   * Takes the bytes of a batch, or says why not. One batch is always let in. Leaves room for the
-   * entries that may go in front of it.
+   * Reserves capacity for a batch and for the control entries that may precede it.
+   *
+   * @param batchBytes 0 for a control entry, which is accepted even by a full partition
+   * @return null on success
    */
-  ErrorInfo admit(int batchBytes) {
-    boolean bytesFit = bytes == 0 || bytes + batchBytes <= settings.maxPendingBytes();
-    int entries = proposals.size() + unwritten.size();
-    boolean entriesFit =
-        entries + PartitionSettings.MIN_PENDING_ENTRIES <= settings.maxPendingEntries();
-    if (!bytesFit || !entriesFit) {
-      return throttled(
-          batchBytes,
-          bytes
-              + " of "
-              + settings.maxPendingBytes()
-              + " bytes and "
-              + entries
-              + " of "
-              + settings.maxPendingEntries()
-              + " entries of this partition");
+  PartitionError admit(int batchBytes) {
+    if (bytes > 0 && bytes + batchBytes > settings.maxPendingBytes()) {
+      return throttled(bytes, settings.maxPendingBytes(), "bytes of this partition");
     }
-    // Without bytes it is a move of the log start, which makes room.
-    ErrorInfo full = batchBytes == 0 ? null : full(batchBytes);
+    int entries = proposals.size() + unwritten.size();
+    if (entries + PartitionSettings.MIN_PENDING_ENTRIES > settings.maxPendingEntries()) {
+      return throttled(entries, settings.maxPendingEntries(), "entries of this partition");
+    }
+    PartitionError full = batchBytes == 0 ? null : checkSpace(batchBytes);
     if (full != null) {
       return full;
     }
     return budget.tryAcquire(batchBytes)
         ? null
-        : throttled(
+        : throttled(budget.used(), budget.limit(), "bytes of this broker");
+  }
+
+  private PartitionError checkSpace(int batchBytes) {
+    if (maxPartitionBytes > 0) {
+      // A batch that is written but not applied counts twice, which errs on the safe side.
+      long size = storedBytes.getAsLong() + bytes;
+      if (size + batchBytes > maxPartitionBytes) {
+        return id.error(
+            ErrorCode.PARTITION_FULL,
+            "the partition holds %s bytes, and %s more would exceed its limit of %s; delete records or raise the limit",
+            size,
             batchBytes,
-            budget.usedBytes() + " of " + budget.limitBytes() + " bytes of this broker");
-  }
-
-  /** The leader's own disk is asked last: it counts what it admits as written. */
-  private ErrorInfo full(int batchBytes) {
-    ErrorInfo atLimit = limit.rejection(bytes, batchBytes);
-    if (atLimit != null) {
-      return atLimit;
+            maxPartitionBytes);
+      }
     }
-    List<Integer> without = votersWithoutRoom.get();
-    if (!without.isEmpty()) {
-      // What stays in this log alone would be in the way of everything behind it.
-      return ErrorCode.DISK_FULL.toInfo(
-          id
-              + ": the disks of brokers "
-              + without
-              + " are nearly full, so no majority stores records; delete records or topics, or add"
-              + " space");
+    List<Integer> fullVoters = raft.votersLowOnSpace();
+    if (!fullVoters.isEmpty()) {
+      // An entry that no majority can store would block all entries after it.
+      return id.error(
+          ErrorCode.DISK_FULL,
+          "the disks of brokers %s are nearly full; %s",
+          fullVoters,
+          DISK_REMEDY);
     }
-    String disk = budget.diskRefusal(batchBytes);
-    return disk == null
-        ? null
-        : ErrorCode.DISK_FULL.toInfo(id + ": the disk of its leader is nearly full: " + disk);
+    // The local disk is checked last, because it counts admitted bytes as written.
+    if (!diskSpace.admits(batchBytes)) {
+      return id.error(
+          ErrorCode.DISK_FULL,
+          "the leader's disk is nearly full: %s bytes are free and disk.low.bytes is %s; %s",
+          diskSpace.freeBytes(),
+          diskSpace.limits().lowBytes(),
+          DISK_REMEDY);
+    }
+    return null;
   }
 
-  private ErrorInfo throttled(int batchBytes, String used) {
-    return ErrorCode.THROTTLED.toInfo(
-        id
-            + ": batch of "
-            + batchBytes
-            + " bytes does not fit, "
-            + used
-            + " wait for a majority or the leader's disk; send again later");
+  private PartitionError throttled(long used, long limit, String unit) {
+    return id.error(
+        ErrorCode.THROTTLED,
+        "%s of %s %s are waiting for replication or the disk; retry later",
+        used,
+        limit,
+        unit);
   }
 
-  /** After {@link #admit}. */
-  void add(Collection<Proposal> started) {
-    proposals.addAll(started);
-    for (Proposal proposal : started) {
+  /** Adds proposals for which {@link #admit} has succeeded. */
+  void add(Collection<Proposal> admitted) {
+    proposals.addAll(admitted);
+    for (Proposal proposal : admitted) {
       bytes += proposal.chargedBytes();
     }
   }
 
-  /** It failed, or nobody waits for it any more; false when it was settled before. */
-  boolean settle(Proposal proposal) {
-    if (!proposal.settle()) {
+  /** Removes a proposal and frees its capacity. Returns false if it was already removed. */
+  boolean remove(Proposal proposal) {
+    if (!proposals.remove(proposal)) {
       return false;
     }
-    proposals.remove(proposal);
     release(proposal.chargedBytes());
     return true;
   }
 
-  /** As {@link #settle}, for an entry that is applied: its room is free when it is written too. */
+  /** Like {@link #remove}, but keeps the capacity until the entry is written locally. */
   boolean applied(Proposal proposal, long index) {
-    if (index <= writtenIndex) {
-      return settle(proposal);
-    }
-    if (!proposal.settle()) {
+    if (!proposals.remove(proposal)) {
       return false;
     }
-    proposals.remove(proposal);
     unwritten.add(new Unwritten(index, proposal.chargedBytes()));
+    written(writtenIndex);
     return true;
   }
 
-  /** The local log ends with this entry. */
   void written(long lastIndex) {
     writtenIndex = lastIndex;
     while (!unwritten.isEmpty() && unwritten.peek().index() <= lastIndex) {
@@ -170,9 +182,5 @@ final class InFlightProposals {
 
   int entries() {
     return proposals.size();
-  }
-
-  long bytes() {
-    return bytes;
   }
 }

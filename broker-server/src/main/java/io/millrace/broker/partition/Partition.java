@@ -1,7 +1,9 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogPrefix.SegmentStats;
+import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.PartitionCounters.Counter;
@@ -14,74 +16,69 @@ import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.message.DeleteRecordsPartition;
-import io.millrace.protocol.message.DeleteRecordsResult;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.ListOffsetsPartition;
-import io.millrace.protocol.message.ListOffsetsResult;
-import io.millrace.protocol.message.ProduceBatch;
-import io.millrace.protocol.message.ProduceResult;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * One replica of a partition: the state machine of its Raft group, and what clients ask of it.
+ * One replica of a partition. It is the state machine of the partition's Raft group and the entry
+ * point for client operations, which only the leader serves.
  *
- * <p>Owns: the replicated state, the sequencer, and the set of those who wait for records. The log
- * and the group belong to the caller.
+ * <p>A produce goes {@link #append} → Raft → {@link #apply} → {@code Sequencer.acknowledge}. The
+ * Raft log is the partition log, so applying a batch writes nothing. It only assigns offsets and
+ * advances the high watermark.
  *
- * <p>Threads: the methods of {@link ReplicaStateMachine} on the FSM thread; everything else on any
- * thread, never blocking except where a method says that it reads files.
- *
- * <p>Durability: everything here is rebuilt from the checkpoint and the log.
- *
- * <p>Errors: an entry that cannot be understood, or offsets that differ from the log's, stop the
- * replica with an exception out of {@link #apply}.
+ * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
+ * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
+ * possibly before the method returns. All state is rebuilt from the checkpoint and the log.
  */
 public final class Partition implements ReplicaStateMachine {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Partition.class);
+
+  /**
+   * The result of an offset lookup.
+   *
+   * @param error null on success
+   * @param timestampMillis the timestamp of a record found by time, otherwise -1
+   */
+  public record OffsetResult(PartitionError error, long offset, long timestampMillis) {
+
+    private static OffsetResult of(PartitionError error, long offset) {
+      return new OffsetResult(error, error == null ? offset : -1, -1);
+    }
+  }
 
   private final PartitionId id;
   private final PartitionEnvironment environment;
   private final RaftGroup raft;
   private final PartitionLog log;
   private final PartitionState<Proposal.OfRecords> state;
-  private final PartitionSizeLimit byteLimit;
   private final Sequencer sequencer;
   private final GroupOffsetManager groups;
-  private final ReadRules readRules;
-  private final OffsetLookup offsetLookup;
-  private final LogStartMover logStartMover;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
+  private final AtomicBoolean retentionInFlight = new AtomicBoolean();
+  private volatile PartitionError stopReason;
 
-  /** Written on the FSM thread; volatile for readers of all threads. */
+  // Written by the apply thread and read by all threads.
   private volatile long highWatermark;
-
-  /** Of the last applied entry; FSM thread. */
-  private long appliedTerm;
-
   private volatile long logStartOffset;
-
-  /** Written before the committed end of the records that follow it. */
   private volatile long logTime;
-
-  /** Bytes of record batches applied since start: what a fetch with minBytes waits for. */
-  private volatile long recordBytes;
-
-  /** Term in which this replica leads and has started; 0 = it does not. */
+  private volatile long appliedBytes;
   private volatile long leaderTerm;
 
-  private volatile ErrorInfo stopReason;
+  // Used only by the apply thread.
+  private long appliedTerm;
+  private long notifiedHighWatermark;
 
-  /** Waiters were woken for records whose local write was still to come. */
-  private volatile boolean writePending;
-
-  /** Highest end that waiters were woken for; FSM thread. */
-  private long wokenEnd;
-
+  /** Creates an empty replica. The caller keeps ownership of the Raft group and the log. */
   public Partition(
       PartitionId id,
       PartitionSettings settings,
@@ -95,102 +92,211 @@ public final class Partition implements ReplicaStateMachine {
     this.state =
         new PartitionState<>(
             new ProducerTable<>(settings.maxProducers()),
-            new ConsumerGroupTable(environment.groupBudget()::changed));
-    this.byteLimit =
-        new PartitionSizeLimit(id, settings.maxPartitionBytes(), log.prefix()::recordBytes);
-    this.sequencer = new Sequencer(id, settings, environment, raft, state.producers(), byteLimit);
-    this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment, raft, log);
-    this.readRules = new ReadRules(id, raft, log);
-    this.offsetLookup = new OffsetLookup(this, raft, log);
-    this.logStartMover = new LogStartMover(this, sequencer, raft, log, environment.clock());
+            new ConsumerGroupTable(environment.groupBudget()::charge));
+    this.sequencer =
+        new Sequencer(
+            id, settings, environment, raft, state.producers(), log.prefix()::recordBytes);
+    this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
+    log.onAppend(this::logAppended);
   }
 
-  public PartitionId id() {
-    return id;
-  }
-
-  /** Log time in milliseconds that a TIME batch carries; -1 for another control batch. */
+  /** Returns the log time in a TIME batch in milliseconds, or -1 for other control batches. */
   public static long logTimeOf(ByteBuffer controlBatch) {
     return ControlEntry.logTimeOf(controlBatch);
   }
 
-  // ----------------------------------------------------------------------------------- requests
+  // Writes
 
   /**
-   * Appends a batch; never blocks.
+   * Appends a record batch and acknowledges it once a majority of replicas has stored it.
    *
-   * @param batch heap buffer with exactly one batch; it belongs to the partition from now on
-   * @param done gets the result exactly once, on any thread, perhaps before this returns
+   * @param batch a heap buffer with exactly one batch; the partition takes ownership of it
+   * @param expectedTerm the required leader term, or 0 for any
+   * @param resume true if the producer has no other unresolved batch here and may skip sequences
    */
-  public void produce(ProduceBatch request, ByteBuffer batch, Consumer<ProduceResult> done) {
-    sequencer.produce(request, batch, done);
-  }
-
-  /** Finds an offset. OFFSET_TIMESTAMP reads files: not for event loops. */
-  public ListOffsetsResult listOffsets(ListOffsetsPartition request) {
-    return offsetLookup.find(request);
+  public void append(
+      ByteBuffer batch, long expectedTerm, boolean resume, Consumer<AppendResult> done) {
+    sequencer.append(batch, expectedTerm, resume, done);
   }
 
   /**
-   * Removes the records below an offset, on all replicas.
+   * Deletes the records below an offset on all replicas.
    *
-   * @param done gets the result exactly once, on any thread
+   * @param done receives null on success
    */
-  public void deleteRecords(DeleteRecordsPartition request, Consumer<DeleteRecordsResult> done) {
-    logStartMover.deleteRecords(request, done);
+  public void deleteRecords(long beforeOffset, Consumer<PartitionError> done) {
+    PartitionError error = checkLeader();
+    long end = highWatermark;
+    if (error == null && beforeOffset < 0) {
+      error = id.error(ErrorCode.MALFORMED_REQUEST, "offset %s is negative", beforeOffset);
+    } else if (error == null && beforeOffset > end) {
+      error = aboveHighWatermark(beforeOffset, end);
+    }
+    if (error != null || beforeOffset <= logStartOffset) {
+      Callbacks.run(done, error);
+    } else {
+      sequencer.moveLogStart(beforeOffset, done);
+    }
   }
 
-  /** Removes what the topic's limits allow no longer; only a leader does anything. */
-  public void applyRetention(RetentionPolicy retention) {
-    logStartMover.retain(retention);
+  /** On the leader, advances the log start offset past the records that the policy has expired. */
+  public void applyRetention(RetentionPolicy policy) {
+    // Without quorum contact, the other brokers cannot reveal that the local clock is wrong.
+    if (policy.isUnlimited() || leaderTerm == 0 || !raft.hasQuorumContact()) {
+      return;
+    }
+    // Read in this order, so that the log time covers every committed record in the segments.
+    List<SegmentStats> segments = log.prefix().segments();
+    long end = highWatermark;
+    long newestTime = logTime;
+    long from = logStartOffset();
+    long now = environment.clock().millisForAge(policy.millis());
+    long to = policy.logStartOffset(segments, from, end, newestTime, now);
+    if (to > from && retentionInFlight.compareAndSet(false, true)) {
+      sequencer.moveLogStart(
+          to,
+          error -> {
+            retentionInFlight.set(false);
+            logIfFailed(error);
+          });
+    }
   }
 
-  /** Appends an entry that changes nothing, if this replica leads. */
+  /** On the leader, appends an entry that has no effect. */
   public void appendNoOp() {
-    sequencer.moveLogStart(logStartOffset, error -> {});
+    sequencer.moveLogStart(logStartOffset, this::logIfFailed);
   }
 
-  /** From now on it may hold so many bytes; 0 = any number. */
+  /** On the leader, makes the start of the local log the log start offset of all replicas. */
+  public void replicateLocalLogStart() {
+    sequencer.moveLogStart(log.logStartOffset(), this::logIfFailed);
+  }
+
+  private void logIfFailed(PartitionError error) {
+    if (error != null) {
+      LOG.debug("Did not move the log start offset of {}", error.message());
+    }
+  }
+
+  /** Sets the size in bytes above which appends are rejected. 0 means unlimited. */
   public void setMaxBytes(long maxBytes) {
-    byteLimit.set(maxBytes);
+    sequencer.setMaxPartitionBytes(maxBytes);
   }
 
-  /** Claims and offsets of groups. */
-  public GroupOffsetManager groups() {
-    return groups;
+  // Reads
+
+  /** Returns the log start offset, or an error if this replica is not the leader. */
+  public OffsetResult earliestOffset() {
+    return OffsetResult.of(checkLeader(), logStartOffset());
   }
 
+  /** Returns the high watermark. It is above every record acknowledged before this call. */
+  public OffsetResult latestOffset() {
+    PartitionError error = checkLeader();
+    long end = highWatermark;
+    return OffsetResult.of(error != null ? error : confirmLeader(), end);
+  }
+
+  /**
+   * Returns the first record with a timestamp at or after the given one, or the latest offset if
+   * there is none. Reads files, so it must not run on an event loop.
+   */
+  public OffsetResult offsetForTimestamp(long timestampMillis) {
+    PartitionError error = checkLeader();
+    if (error != null) {
+      return OffsetResult.of(error, -1);
+    }
+    try {
+      OffsetAndTimestamp found =
+          log.offsetForTimestamp(timestampMillis, logStartOffset(), readableEnd());
+      return found == null
+          ? latestOffset()
+          : new OffsetResult(null, found.offset(), found.timestampMillis());
+    } catch (IOException e) {
+      return OffsetResult.of(id.error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e), -1);
+    }
+  }
+
+  /**
+   * Checks a fetch position. The term of the client's last batch reveals truncation, as the leader
+   * epoch does in KIP-320. That needs no lease, because a leader has every entry committed in
+   * earlier terms (Raft section 5.4).
+   */
   ReadCheck checkRead(long position, long lastFetchedTerm) {
-    ErrorInfo notReadable = checkLeader();
-    if (notReadable != null) {
-      return ReadCheck.failed(notReadable);
+    PartitionError error = checkLeader();
+    if (error != null) {
+      return new ReadCheck.Failed(error);
     }
-    return readRules.check(position, lastFetchedTerm, leaderTerm, logStartOffset(), highWatermark);
-  }
-
-  /** Reads files: not for event loops. */
-  FetchSlice slice(long position, long endOffset, int maxBytes) throws IOException {
-    return log.slice(position, endOffset, maxBytes);
-  }
-
-  /** Verifies the batch that holds an offset, which somebody could not read. Reads files. */
-  void verify(long offset) throws IOException {
-    log.verifyBatchAt(offset);
-  }
-
-  /** What was to be read is damaged here: another replica has to serve it, and to mend this one. */
-  void reportCorruption(CorruptLogException damage) {
-    raft.reportCorruption(damage);
-  }
-
-  /** Why this replica answers no reader; null = it does. */
-  ErrorInfo checkLeader() {
-    ErrorInfo stopped = stopReason;
-    if (stopped != null) {
-      return stopped;
+    long term = leaderTerm;
+    long start = logStartOffset();
+    long end = highWatermark;
+    if (position < start) {
+      String message = "offset %s is below the log start offset %s";
+      return new ReadCheck.Failed(
+          id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, position, start),
+          position < 0 ? -1 : start);
     }
-    // Raft knows first: the FSM thread can be waiting for the disk.
-    return leaderTerm == 0 || !raft.isLeader() ? ProduceResults.notLeading(id, raft) : null;
+    if (lastFetchedTerm > term) {
+      String message = "the client has seen term %s, but this leader is in term %s";
+      return new ReadCheck.Failed(id.error(ErrorCode.NOT_LEADER, message, lastFetchedTerm, term));
+    }
+    if (lastFetchedTerm > 0 && lastFetchedTerm < term) {
+      long endOfTerm = Math.min(end, log.endOffsetOfTerm(lastFetchedTerm));
+      if (endOfTerm < position) {
+        long first = Math.max(endOfTerm, start);
+        String message = "records %s to %s were truncated after the client read them; seek to %s";
+        return new ReadCheck.Failed(
+            id.error(ErrorCode.LOG_TRUNCATED, message, first, position - 1, first), first);
+      }
+    }
+    if (position > end) {
+      return new ReadCheck.Failed(aboveHighWatermark(position, end));
+    }
+    long readableEnd = Math.min(end, log.logEndOffset());
+    return position < readableEnd ? new ReadCheck.Ready(readableEnd) : new ReadCheck.Wait();
+  }
+
+  /**
+   * A deposed leader's high watermark may be stale, so only a confirmed leader rejects for good.
+   */
+  private PartitionError aboveHighWatermark(long offset, long end) {
+    PartitionError unconfirmed = confirmLeader();
+    String message = "offset %s is above the high watermark %s";
+    return unconfirmed != null
+        ? unconfirmed
+        : id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
+  }
+
+  /** Describes a failed read, and starts a repair if corruption caused it. */
+  PartitionError readFailed(long offset, Exception cause) {
+    if (cause instanceof CorruptLogException corruption) {
+      raft.reportCorruption(corruption);
+    }
+    return id.error(ErrorCode.STORAGE_ERROR, "cannot read offset %s: %s", offset, cause);
+  }
+
+  /** Returns null if this replica considers itself the leader, or else the error for clients. */
+  PartitionError checkLeader() {
+    if (stopReason != null) {
+      return stopReason;
+    }
+    // Ask Raft too, because the apply thread may be blocked on the disk and miss a step-down.
+    return leaderTerm == 0 || !raft.isLeader() ? PartitionError.notLeader(id, raft) : null;
+  }
+
+  /**
+   * Returns null if a majority still follows this leader, which proves that values read before the
+   * call were current. This is the lease-based read of Raft section 8.
+   */
+  public PartitionError confirmLeader() {
+    boolean confirmed = raft.hasQuorumContact();
+    PartitionError error = checkLeader();
+    if (error != null || confirmed) {
+      return error;
+    }
+    return id.error(
+        ErrorCode.NOT_READY,
+        "the leader has no contact with a majority, so its offsets may be stale");
   }
 
   void addWaiter(FetchWaiter waiter) {
@@ -201,7 +307,11 @@ public final class Partition implements ReplicaStateMachine {
     waiters.remove(waiter);
   }
 
-  // ------------------------------------------------------------------------------ state machine
+  int waiterCount() {
+    return waiters.size();
+  }
+
+  // Raft state machine
 
   @Override
   public void apply(long index, long term, ByteBuffer batch, ProposalCallback local) {
@@ -215,82 +325,74 @@ public final class Partition implements ReplicaStateMachine {
 
   private void applyRecords(long index, long term, ByteBuffer batch, ProposalCallback local) {
     long baseOffset = state.append(BatchHeader.recordCount(batch, batch.position()));
-    // Before the receipt: an acknowledged record is readable here at once. Before the bytes:
-    // whoever has counted them finds the records.
+    // Advance the high watermark first, so that a fetch woken by minBytes, or sent after the ack,
+    // sees the records.
     highWatermark = state.nextOffset();
-    recordBytes = recordBytes + batch.remaining();
-    sequencer.recordsApplied(index, batch, baseOffset, term, local);
+    appliedBytes = appliedBytes + batch.remaining();
+    sequencer.acknowledge(index, batch, baseOffset, term, local);
   }
 
   private void applyControl(long index, ControlEntry entry, ProposalCallback local) {
     if (entry instanceof ControlEntry.Time time) {
       state.advanceLogTime(time.logTimeMillis());
-      logTime = state.logTime();
-      sequencer.timeApplied(state.logTime());
-      groups.timeApplied(state.nextOffset(), state.logTime());
-    } else if (entry instanceof ControlEntry.Groups wanted) {
-      if (groups.applied(wanted.commands(), state.apply(wanted.commands()), local)) {
-        // Whoever fetches with an older claim is told at once.
+      publishLogTime();
+    } else if (entry instanceof ControlEntry.Groups batch) {
+      if (groups.applied(batch.commands(), state.apply(batch.commands()), local)) {
+        // Fail waiting fetches whose claim is now fenced.
         waiters.forEach(FetchWaiter::stateChanged);
       }
     } else if (entry instanceof ControlEntry.LogStart moved) {
       state.advanceLogStart(moved.logStartOffset());
       environment.counters().add(Counter.RECORDS_REMOVED, state.logStartOffset() - logStartOffset);
       logStartOffset = state.logStartOffset();
-      sequencer.logStartMoved(logStartOffset);
     } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
     sequencer.controlApplied(index, local);
   }
 
+  private void publishLogTime() {
+    logTime = state.logTime();
+    sequencer.timeApplied(logTime);
+    groups.timeApplied(state.nextOffset(), logTime);
+  }
+
   @Override
   public void applyBatchEnd(long lastIndex) {
     verifyLogEndOffset(lastIndex);
-    // Control entries move no end, so they wake nobody.
-    if (highWatermark != wokenEnd) {
-      wokenEnd = highWatermark;
-      if (log.logEndOffset() < highWatermark) {
-        // Before the waiters look: who finds nothing yet is woken by the write.
-        writePending = true;
-      }
+    if (highWatermark != notifiedHighWatermark) {
+      notifiedHighWatermark = highWatermark;
       waiters.forEach(FetchWaiter::dataArrived);
     }
   }
 
-  /**
-   * Compares the counted offsets with the log's own, whenever the log ends at this entry and so no
-   * file has to be read. A commit can come before the local write; there is nothing to compare
-   * then, or only what the write will replace.
-   */
+  /** Checks that the log and the state machine agree on offsets, if both end at the same entry. */
   private void verifyLogEndOffset(long lastIndex) {
     long logEndOffset = log.logEndOffset();
-    // Read twice: both values are from one moment if the end stood still meanwhile.
+    // The second read of the log end offset detects a concurrent append.
     boolean comparable =
         log.lastIndex() == lastIndex
             && log.termAt(lastIndex) == appliedTerm
             && log.logEndOffset() == logEndOffset;
     if (comparable && logEndOffset != state.nextOffset()) {
-      String what =
-          id
-              + ": offset "
-              + state.nextOffset()
-              + " was counted up to entry "
-              + lastIndex
-              + ", the log has "
-              + logEndOffset;
-      environment.fault(what);
-      throw new IllegalStateException(what);
+      String message =
+          "%s: after entry %s the state machine is at offset %s, but the log ends at %s"
+              .formatted(id, lastIndex, state.nextOffset(), logEndOffset);
+      environment.fatalErrorHandler().fatal(message);
+      throw new IllegalStateException(message);
+    }
+  }
+
+  /** Followers can commit records before the leader writes them. Fetches wait for that write. */
+  private void logAppended(long baseOffset) {
+    if (baseOffset < highWatermark) {
+      waiters.forEach(FetchWaiter::stateChanged);
     }
   }
 
   @Override
   public void logWritten(long lastIndex) {
     sequencer.logWritten(lastIndex);
-    if (writePending && log.logEndOffset() >= highWatermark) {
-      writePending = false;
-      waiters.forEach(FetchWaiter::dataArrived);
-    }
   }
 
   @Override
@@ -309,7 +411,7 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void leaderChanged(int leaderBrokerId, long term) {
-    // The group itself is asked when an answer needs a hint.
+    // Leader hints are read from the Raft group when they are needed.
   }
 
   @Override
@@ -320,17 +422,14 @@ public final class Partition implements ReplicaStateMachine {
   @Override
   public void restore(ByteString image, long index, long term) {
     if (highWatermark != 0 || state.logTime() != 0) {
-      throw new IllegalStateException(id + ": restore after entries were applied");
+      throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
     state.restore(image);
     appliedTerm = term;
     highWatermark = state.nextOffset();
-    wokenEnd = highWatermark;
+    notifiedHighWatermark = highWatermark;
     logStartOffset = state.logStartOffset();
-    logTime = state.logTime();
-    sequencer.logStartMoved(logStartOffset);
-    sequencer.timeApplied(state.logTime());
-    groups.timeApplied(state.nextOffset(), state.logTime());
+    publishLogTime();
   }
 
   @Override
@@ -340,37 +439,37 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void failed(String reason) {
-    stop(ErrorCode.STORAGE_ERROR.toInfo(id + ": the replica stopped: " + reason));
+    stop(id.error(ErrorCode.STORAGE_ERROR, "the replica stopped: %s", reason));
   }
 
-  // ---------------------------------------------------------------------------------- life cycle
+  // Lifecycle
 
   /**
-   * Takes no new batches and drains those in flight; call it before {@link
-   * RaftGroup#transferLeadership}. Batches are taken again when leadership starts again.
+   * Rejects new batches until leadership starts again. Call this before {@link
+   * RaftGroup#transferLeadership}.
    *
-   * @return completed, on any thread, when nothing is in flight or this replica leads no more
+   * @return a future that completes when no proposal is in flight or leadership is lost
    */
   public CompletableFuture<Void> closeForTransfer() {
     return sequencer.closeForTransfer();
   }
 
-  /** Undoes {@link #closeForTransfer} if no transfer was begun after all. */
+  /** Undoes {@link #closeForTransfer}. Only valid if Raft never started the transfer. */
   public void cancelTransfer() {
     sequencer.cancelTransfer();
   }
 
-  /** The broker stops: answers everything that waits, takes nothing more. */
+  /** Fails all pending and future requests because the broker is shutting down. */
   public void shutDown() {
-    stop(ErrorCode.SHUTTING_DOWN.toInfo(id + ": the broker is stopping"));
+    stop(id.error(ErrorCode.SHUTTING_DOWN, "the broker is shutting down"));
   }
 
-  /** The topic is deleted, or the replica moved: as {@link #shutDown}. */
+  /** Fails all pending and future requests because the replica was deleted or reassigned. */
   public void removed() {
-    stop(ErrorCode.UNKNOWN_PARTITION.toInfo(id + ": the partition is no longer on this broker"));
+    stop(id.error(ErrorCode.UNKNOWN_PARTITION, "the partition is no longer on this broker"));
   }
 
-  private void stop(ErrorInfo reason) {
+  private void stop(PartitionError reason) {
     if (stopReason == null) {
       stopReason = reason;
     }
@@ -379,63 +478,57 @@ public final class Partition implements ReplicaStateMachine {
     waiters.forEach(FetchWaiter::stateChanged);
   }
 
-  // -------------------------------------------------------------------------------------- status
+  // Accessors
 
-  /** Records below have been removed from all replicas. */
-  long replicatedLogStart() {
-    return logStartOffset;
+  public PartitionId id() {
+    return id;
   }
 
-  /** It leads and has entries under way, and the disks of a majority are too full for records. */
+  public GroupOffsetManager groups() {
+    return groups;
+  }
+
+  PartitionLog log() {
+    return log;
+  }
+
+  /** Returns the durability that an ack from this partition promises. */
+  public FsyncPolicy fsyncPolicy() {
+    return log.config().fsync();
+  }
+
+  /** Returns true if this leader cannot commit its proposals because too many disks are full. */
   public boolean isBlockedByFullDisks() {
     return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
   }
 
-  /** Tells all replicas that the log begins where this one's does, if it leads. */
-  public void replicateLocalLogStart() {
-    sequencer.moveLogStart(log.logStartOffset(), error -> {});
-  }
-
-  /** First offset that can be read. */
+  /** Returns the first readable offset. */
   public long logStartOffset() {
     return Math.max(logStartOffset, log.logStartOffset());
   }
 
-  /** Log time of the last applied TIME entry, 0 = there was none. */
-  long logTime() {
-    return logTime;
-  }
-
-  /** Behind the last committed record that is applied here. */
+  /** Returns the offset after the last committed record that this replica has applied. */
   public long highWatermark() {
     return highWatermark;
   }
 
-  /** Behind the last record that can be read here: committed, and written locally. */
+  /** Returns the offset after the last record that is both committed and written locally. */
   public long readableEnd() {
     return Math.min(highWatermark, log.logEndOffset());
   }
 
-  /** Term in which this replica leads and has started; 0 = it does not. */
+  /** Returns the term in which this replica serves as the leader, or 0 if it does not. */
   public long leaderTerm() {
     return leaderTerm;
   }
 
-  long recordBytes() {
-    return recordBytes;
+  /** Returns the time of the last applied TIME entry, or 0 if there is none. */
+  long logTime() {
+    return logTime;
   }
 
-  public PartitionStatus status() {
-    return new PartitionStatus(
-        id,
-        leaderTerm,
-        logStartOffset(),
-        log.logEndOffset(),
-        highWatermark,
-        readableEnd(),
-        sequencer.inFlightEntries(),
-        sequencer.inFlightBytes(),
-        sequencer.producers(),
-        waiters.size());
+  /** Returns the total size of the record batches applied since this replica started. */
+  long appliedBytes() {
+    return appliedBytes;
   }
 }

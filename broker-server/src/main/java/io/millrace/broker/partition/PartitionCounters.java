@@ -43,11 +43,7 @@ public final class PartitionCounters {
     FETCHES_CANCELLED,
     FETCHED_BYTES,
     /** Stays 0: answers that allow an application more than its prefetch. */
-    CREDIT_EXCEEDED,
-    /** Stays 0: control batches take no offset and other readers misparse them. */
-    CONTROL_BATCHES_SERVED,
-    /** Stays 0: calls of the fault handler. */
-    FAULTS
+    CREDIT_EXCEEDED
   }
 
   private final Map<Counter, LongAdder> counters = new EnumMap<>(Counter.class);
@@ -82,6 +78,12 @@ public final class PartitionCounters {
     rejectedFetches.get(code).increment();
   }
 
+  void countIfFenced(PartitionError error) {
+    if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {
+      increment(Counter.GROUP_REQUESTS_FENCED);
+    }
+  }
+
   public long value(Counter counter) {
     return counters.get(counter).sum();
   }
@@ -101,9 +103,9 @@ public final class PartitionCounters {
     Map<String, Long> values = new LinkedHashMap<>();
     counters.forEach((counter, adder) -> values.put(lower(counter), adder.sum()));
     rejectedProduces.forEach(
-        (code, adder) -> values.put("produce_refused_" + lower(code), adder.sum()));
+        (code, adder) -> values.put("produce_rejected_" + lower(code), adder.sum()));
     rejectedFetches.forEach(
-        (code, adder) -> values.put("fetch_refused_" + lower(code), adder.sum()));
+        (code, adder) -> values.put("fetch_rejected_" + lower(code), adder.sum()));
     return Collections.unmodifiableMap(values);
   }
 

@@ -1,49 +1,30 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.ClusterClock;
-import java.util.Objects;
 
 /**
- * What all partitions of a broker share.
+ * The services and budgets that all partitions of a broker share.
  *
- * @param clock of the leader's decisions; never used when applying
- * @param delays runs what waits a few milliseconds
- * @param groupBudget heap for the offsets of groups
+ * @param clock used for the leader's decisions, never when applying entries
+ * @param appendBudget heap for batches that are not yet both applied and written locally
+ * @param groupBudget heap for the offsets of consumer groups. When it is exhausted, leaders reject
+ *     new groups and drop the ranges from commits. That causes redelivery, but no loss.
  */
 public record PartitionEnvironment(
     ClusterClock clock,
-    AppendBudget appendBudget,
+    Scheduler scheduler,
+    DiskSpace diskSpace,
+    ByteBudget appendBudget,
+    ByteBudget groupBudget,
     PartitionCounters counters,
-    FaultHandler faults,
-    Delays delays,
-    GroupBudget groupBudget) {
+    FatalErrorHandler fatalErrorHandler) {
 
-  /** Without delays, and with memory for groups as usual; for tests. */
-  public PartitionEnvironment(
-      ClusterClock clock,
-      AppendBudget appendBudget,
-      PartitionCounters counters,
-      FaultHandler faults) {
-    this(
-        clock,
-        appendBudget,
-        counters,
-        faults,
-        (millis, task) -> task.run(),
-        new GroupBudget(GroupBudget.DEFAULT_BYTES));
-  }
-
-  public PartitionEnvironment {
-    Objects.requireNonNull(clock, "clock");
-    Objects.requireNonNull(appendBudget, "appendBudget");
-    Objects.requireNonNull(counters, "counters");
-    Objects.requireNonNull(faults, "faults");
-    Objects.requireNonNull(delays, "delays");
-    Objects.requireNonNull(groupBudget, "groupBudget");
-  }
-
-  void fault(String what) {
-    counters.increment(PartitionCounters.Counter.FAULTS);
-    faults.fault(what);
+  /** Returns a group budget of an eighth of the heap, but at most 256 MiB. */
+  public static ByteBudget defaultGroupBudget() {
+    return new ByteBudget(Math.min(Runtime.getRuntime().maxMemory() / 8, 256L << 20));
   }
 }

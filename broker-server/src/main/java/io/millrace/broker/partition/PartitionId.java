@@ -1,8 +1,8 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
+import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
-import java.util.Objects;
 import java.util.UUID;
 
 /**
@@ -10,22 +10,17 @@ import java.util.UUID;
  *
  * @param topicIdBytes the topic id as it travels in messages
  */
-public record PartitionId(UUID topicId, int partition, String topicName, ByteString topicIdBytes) {
+public record PartitionId(UUID topicId, int partition, String topicName) {
 
   private static final int UUID_BYTES = 16;
 
-  public PartitionId {
-    Objects.requireNonNull(topicName, "topicName");
-    if (!topicId.equals(fromBytes(topicIdBytes))) {
-      throw new IllegalArgumentException(topicIdBytes + " are not the bytes of " + topicId);
-    }
-    if (partition < 0) {
-      throw new IllegalArgumentException("partition is " + partition + "; it must be 0 or more");
-    }
+  public ByteString topicIdBytes() {
+    return toBytes(topicId);
   }
 
-  public PartitionId(UUID topicId, int partition, String topicName) {
-    this(topicId, partition, topicName, toBytes(topicId));
+  /** Creates an error whose message starts with the name of this partition. */
+  PartitionError error(ErrorCode code, String format, Object... args) {
+    return new PartitionError(code, this + ": " + format.formatted(args));
   }
 
   /** A topic id as it travels in messages: 16 bytes, most significant first. */

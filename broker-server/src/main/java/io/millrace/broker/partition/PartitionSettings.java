@@ -1,8 +1,6 @@
 package io.millrace.broker.partition;
 
 import io.millrace.protocol.batch.BatchValidator;
-import io.millrace.protocol.message.FsyncPolicy;
-import java.util.Objects;
 
 /**
  * What a partition is told by its topic and its broker.
@@ -22,14 +20,12 @@ import java.util.Objects;
  */
 public record PartitionSettings(
     int maxRecordBytes,
-    FsyncPolicy fsync,
     long maxPendingBytes,
     int maxPendingEntries,
     long producerExpiryMillis,
     int maxProducers,
     long maxPartitionBytes) {
 
-  public static final int DEFAULT_MAX_RECORD_BYTES = 1024 * 1024;
   public static final long DEFAULT_MAX_PENDING_BYTES = 32L * 1024 * 1024;
   public static final int DEFAULT_MAX_PENDING_ENTRIES = 512;
   public static final long DEFAULT_PRODUCER_EXPIRY_MILLIS = 24 * 60 * 60 * 1000L;
@@ -38,66 +34,18 @@ public record PartitionSettings(
   /** A batch may need a TIME and a PRODUCER_EXPIRE entry in front of it. */
   static final int MIN_PENDING_ENTRIES = 3;
 
-  public PartitionSettings {
-    Objects.requireNonNull(fsync, "fsync");
-    requireAtLeast("max record bytes", maxRecordBytes, 1);
-    requireAtLeast("max pending bytes", maxPendingBytes, 1);
-    requireAtLeast("max pending entries", maxPendingEntries, MIN_PENDING_ENTRIES);
-    requireAtLeast("producer expiry", producerExpiryMillis, 1);
-    requireAtLeast("max producers", maxProducers, 1);
-  }
-
   /** Largest batch, header included. */
   int maxBatchBytes() {
     return maxRecordBytes + BatchValidator.OVERHEAD_BYTES;
   }
 
-  public static PartitionSettings defaults() {
-    return of(DEFAULT_MAX_RECORD_BYTES, FsyncPolicy.FSYNC_ALWAYS);
-  }
-
-  /** Without a limit of the partition's size. */
-  public PartitionSettings(
-      int maxRecordBytes,
-      FsyncPolicy fsync,
-      long maxPendingBytes,
-      int maxPendingEntries,
-      long producerExpiryMillis,
-      int maxProducers) {
-    this(
-        maxRecordBytes,
-        fsync,
-        maxPendingBytes,
-        maxPendingEntries,
-        producerExpiryMillis,
-        maxProducers,
-        0);
-  }
-
-  public PartitionSettings withMaxPartitionBytes(long bytes) {
+  public static PartitionSettings of(int maxRecordBytes, long maxPartitionBytes) {
     return new PartitionSettings(
         maxRecordBytes,
-        fsync,
-        maxPendingBytes,
-        maxPendingEntries,
-        producerExpiryMillis,
-        maxProducers,
-        bytes);
-  }
-
-  public static PartitionSettings of(int maxRecordBytes, FsyncPolicy fsync) {
-    return new PartitionSettings(
-        maxRecordBytes,
-        fsync,
         DEFAULT_MAX_PENDING_BYTES,
         DEFAULT_MAX_PENDING_ENTRIES,
         DEFAULT_PRODUCER_EXPIRY_MILLIS,
-        DEFAULT_MAX_PRODUCERS);
-  }
-
-  private static void requireAtLeast(String what, long value, long least) {
-    if (value < least) {
-      throw new IllegalArgumentException(what + " is " + value + "; it must be at least " + least);
-    }
+        DEFAULT_MAX_PRODUCERS,
+        maxPartitionBytes);
   }
 }

@@ -1,11 +1,11 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.partition.PartitionCounters.Counter;
-import io.millrace.protocol.message.FetchRequest;
-import io.netty.util.Timeout;
+import io.millrace.common.ErrorCode;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
@@ -13,277 +13,165 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One fetch, from its arrival to its answer.
+ * One fetch, from its arrival to its response.
  *
- * <p>It looks once; if that gives no answer it registers with its partitions and looks again, since
- * what arrived in between woke nobody. From then on each wake-up is one look, and wake-ups during a
- * look are one more look together.
+ * <p>If the first attempt finds nothing, the fetch registers with its partitions and checks again,
+ * because records may have arrived in between. After that, each wakeup causes another attempt.
  *
- * <p>Threads: any. Looks that read files run on the executor, one at a time ({@link #signals}). The
- * first of answer, cancellation and close wins ({@link #finished}).
+ * <p>Thread-safe. Attempts run one at a time on the reader executor, and wakeups during an attempt
+ * are coalesced. The first of completion, cancellation and shutdown wins.
  */
-final class PendingFetch implements FetchHandle, FetchWaiter {
+final class PendingFetch implements FetchWaiter {
 
   private static final Logger LOG = LoggerFactory.getLogger(PendingFetch.class);
 
-  /** A local write follows its commit within this time, or soon after. */
-  private static final long WRITE_BEHIND_MILLIS = 1;
-
   private final FetchCoordinator coordinator;
-  private final FetchCoordinator.Context context;
-  private final FetchRequest request;
-  private final List<FetchTarget> targets;
+  private final FetchParams params;
+  private final List<Partition> partitions;
   private final Consumer<FetchedData> done;
   private final boolean hasCredit;
 
-  /** Looks asked for and not yet made; whoever raises it from 0 submits the task. */
-  private final AtomicInteger signals = new AtomicInteger();
+  /** Wakeups not yet handled. The thread that raises this from 0 submits the task. */
+  private final AtomicInteger wakeups = new AtomicInteger();
 
   private final AtomicBoolean finished = new AtomicBoolean();
-  private final AtomicBoolean recheckSet = new AtomicBoolean();
 
-  /** Whether it counts as waiting in the budget. */
-  private final AtomicBoolean counted = new AtomicBoolean();
+  /** The value of {@link #appliedBytes} at which {@code minBytes} will be available. */
+  private volatile long wakeAtBytes;
 
-  /** Set before it registers anywhere. */
-  private volatile boolean registered;
-
-  /** What the last look found and left, because it was less than minBytes. */
-  private volatile long bytesFound;
-
+  private volatile boolean parked;
   private volatile boolean expired;
-  private volatile Timeout timeout;
+  private volatile Scheduler.Scheduled timeout;
 
-  PendingFetch(
-      FetchCoordinator coordinator,
-      FetchCoordinator.Context context,
-      FetchRequest request,
-      List<FetchTarget> targets,
-      Consumer<FetchedData> done) {
+  PendingFetch(FetchCoordinator coordinator, FetchParams params, Consumer<FetchedData> done) {
     this.coordinator = coordinator;
-    this.context = context;
-    this.request = request;
-    this.targets = targets;
+    this.params = params;
+    this.partitions =
+        params.targets().stream()
+            .map(FetchParams.Target::partition)
+            .filter(Objects::nonNull)
+            .toList();
     this.done = done;
-    this.hasCredit = new FetchCredit(request).any();
+    this.hasCredit = new FetchCredit(params).isAvailable();
   }
 
   void start() {
-    targets.forEach(FetchTarget::noteSeen);
-    if (request.getMaxWaitMillis() == 0) {
-      expired = true;
-      scheduleAttempt();
-    } else if (newAttempt().check()) {
-      scheduleAttempt();
+    expired = params.maxWaitMillis() == 0;
+    if (expired || new FetchAttempt(coordinator, params).mayComplete()) {
+      wake();
     } else {
       park();
     }
   }
 
-  private FetchAttempt newAttempt() {
-    return new FetchAttempt(context, request, targets);
-  }
-
-  // ----------------------------------------------------------------------------------- wake-ups
-
   @Override
   public void dataArrived() {
-    // Without credit new records change nothing; with minBytes only enough of them do.
-    if (hasCredit && (request.getMinBytes() <= 1 || bytesArrived() >= request.getMinBytes())) {
-      scheduleAttempt();
+    if (hasCredit && (params.minBytes() <= 1 || appliedBytes() >= wakeAtBytes)) {
+      wake();
     }
-  }
-
-  private long bytesArrived() {
-    long arrived = bytesFound;
-    for (FetchTarget target : targets) {
-      arrived += target.arrivedBytes();
-    }
-    return arrived;
   }
 
   @Override
   public void stateChanged() {
-    scheduleAttempt();
+    wake();
+  }
+
+  private long appliedBytes() {
+    return partitions.stream().mapToLong(Partition::appliedBytes).sum();
   }
 
   private void expire() {
     expired = true;
-    scheduleAttempt();
+    wake();
   }
 
-  /** Asks for a look on the executor. */
-  private void scheduleAttempt() {
-    if (finished.get() || signals.getAndIncrement() != 0) {
+  private void wake() {
+    if (finished.get() || wakeups.getAndIncrement() != 0) {
       return;
     }
     try {
-      context.readers().execute(this::run);
+      coordinator.readers.execute(this::handleWakeups);
     } catch (RejectedExecutionException e) {
-      complete(FetchCoordinator.shuttingDown());
+      complete(coordinator.shuttingDown());
     }
   }
 
-  // -------------------------------------------------------------------------------------- looks
-
-  private void run() {
-    int handled = signals.get();
-    do {
-      if (finished.get()) {
-        return;
-      }
-      try {
+  private void handleWakeups() {
+    try {
+      int pending = wakeups.get();
+      while (pending != 0 && !finished.get()) {
         attempt();
-      } catch (RuntimeException | Error e) {
-        LOG.error("A fetch failed", e);
-        complete(FetchCoordinator.failed(e));
-        return;
+        pending = wakeups.addAndGet(-pending);
       }
-      handled = signals.addAndGet(-handled);
-    } while (handled != 0);
+    } catch (RuntimeException e) {
+      LOG.error("Failed to serve a fetch", e);
+      complete(coordinator.rejected(ErrorCode.SERVER_ERROR, "the fetch failed: " + e));
+    }
   }
 
   private void attempt() {
-    boolean lastAttempt = expired;
-    // Before the check: what arrives in between then counts as still to come.
-    targets.forEach(FetchTarget::noteSeen);
-    FetchAttempt attempt = newAttempt();
-    FetchedData response = null;
-    if (attempt.check() || lastAttempt) {
-      response = attempt.read(coordinator.firstTarget(targets.size()), lastAttempt);
-    }
-    if (response != null) {
-      if (lastAttempt && request.getMaxWaitMillis() > 0) {
-        context.counters().increment(Counter.FETCHES_EXPIRED);
+    boolean waitIsOver = expired;
+    // Read before the attempt, so that bytes arriving during it count as new.
+    long bytesBefore = appliedBytes();
+    FetchAttempt attempt = new FetchAttempt(coordinator, params);
+    FetchedData data = attempt.read(waitIsOver);
+    if (data != null) {
+      if (waitIsOver && parked) {
+        coordinator.counters.increment(Counter.FETCHES_EXPIRED);
       }
-      complete(response);
+      complete(data);
       return;
     }
-    bytesFound = attempt.bytesFound();
-    if (!registered) {
+    wakeAtBytes = bytesBefore + params.minBytes() - attempt.bytesFound();
+    if (!parked) {
       park();
-      return;
-    }
-    if (attempt.writePending()) {
-      retryAfterLocalWrite();
-    }
-    if (request.getMinBytes() > 1) {
-      // A wake-up during this look judged by the bytes of the look before.
+    } else if (params.minBytes() > 1) {
+      // A wakeup during this attempt was compared with the previous threshold.
       dataArrived();
     }
   }
 
-  /** Registers with partitions, timer and coordinator; once. */
   private void park() {
-    registered = true;
-    counted.set(true);
-    if (!context.budget().tryWait()) {
-      counted.set(false);
-      complete(
-          FetchCoordinator.throttled(
-              "the limit of "
-                  + context.budget().maxWaiting()
-                  + " waiting fetches of this broker is reached"));
+    parked = true;
+    FetchedData rejection = coordinator.addWaiting(this);
+    if (rejection != null) {
+      complete(rejection);
       return;
     }
-    context.counters().increment(Counter.FETCHES_PARKED);
-    for (FetchTarget target : targets) {
-      if (target.partition != null) {
-        target.partition.addWaiter(this);
-      }
-    }
-    boolean open = coordinator.addWaiting(this);
-    try {
-      timeout = context.timer().newTimeout(t -> expire(), waitMillis(), TimeUnit.MILLISECONDS);
-    } catch (IllegalStateException | RejectedExecutionException e) {
-      open = false;
-      LOG.debug("A fetch cannot wait: {}", e.getMessage());
-    }
-    if (!open) {
-      complete(FetchCoordinator.shuttingDown());
-    }
+    coordinator.counters.increment(Counter.FETCHES_PARKED);
+    partitions.forEach(partition -> partition.addWaiter(this));
+    timeout = coordinator.scheduler.schedule(params.maxWaitMillis(), this::expire);
     if (finished.get()) {
-      // Completed while it registered: that side may have found nothing to undo.
+      // Another thread finished the fetch and may have missed some of these registrations.
       unregister();
-      return;
-    }
-    FetchAttempt again = newAttempt();
-    if (again.check()) {
-      scheduleAttempt();
-    } else if (again.writePending()) {
-      retryAfterLocalWrite();
+    } else if (new FetchAttempt(coordinator, params).mayComplete()) {
+      wake();
     }
   }
 
-  private long waitMillis() {
-    long wait = Math.min(request.getMaxWaitMillis(), context.limits().maxWaitMillis());
-    long deadline = request.getContext().getDeadlineMillis();
-    return deadline > 0 ? Math.min(wait, deadline) : wait;
-  }
-
-  /**
-   * Records are committed, by the other replicas, and not written here yet. The write wakes nobody
-   * at the moment at which they can be read: {@link Partition#logWritten} comes after its fsync,
-   * and only when all that is committed is written, which on a slow disk may not be for long.
-   */
-  private void retryAfterLocalWrite() {
-    if (!recheckSet.compareAndSet(false, true)) {
-      return;
-    }
-    try {
-      context
-          .timer()
-          .newTimeout(
-              t -> {
-                recheckSet.set(false);
-                scheduleAttempt();
-              },
-              WRITE_BEHIND_MILLIS,
-              TimeUnit.MILLISECONDS);
-    } catch (IllegalStateException | RejectedExecutionException e) {
-      complete(FetchCoordinator.shuttingDown());
-    }
-  }
-
-  // ---------------------------------------------------------------------------------------- end
-
-  void complete(FetchedData response) {
-    if (!finished.compareAndSet(false, true)) {
-      response.release();
-      return;
-    }
-    unregister();
-    try {
-      done.accept(response);
-    } catch (RuntimeException | Error e) {
-      LOG.error("Could not hand over the answer of a fetch", e);
-    }
-  }
-
-  @Override
-  public void cancel() {
+  void complete(FetchedData data) {
     if (finished.compareAndSet(false, true)) {
-      context.counters().increment(Counter.FETCHES_CANCELLED);
+      unregister();
+      Callbacks.run(done, data);
+    } else {
+      data.release();
+    }
+  }
+
+  void cancel() {
+    if (finished.compareAndSet(false, true)) {
+      coordinator.counters.increment(Counter.FETCHES_CANCELLED);
       unregister();
     }
   }
 
   private void unregister() {
-    if (!registered) {
-      return;
-    }
-    for (FetchTarget target : targets) {
-      if (target.partition != null) {
-        target.partition.removeWaiter(this);
+    if (parked) {
+      partitions.forEach(partition -> partition.removeWaiter(this));
+      coordinator.removeWaiting(this);
+      if (timeout != null) {
+        timeout.cancel();
       }
-    }
-    coordinator.removeWaiting(this);
-    Timeout pending = timeout;
-    if (pending != null) {
-      pending.cancel();
-    }
-    if (counted.compareAndSet(true, false)) {
-      context.budget().endWait();
     }
   }
 }

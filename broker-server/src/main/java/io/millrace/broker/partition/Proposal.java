@@ -4,26 +4,22 @@ import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.GroupOutcome;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 
 /**
- * One entry that a sequencer proposed.
+ * A log entry that the {@link Sequencer} has proposed to Raft. Raft calls {@link #failed} only on
+ * failure. On success it passes the proposal to {@link Partition#apply}.
  *
- * <p>Threads: fields that change are guarded by the sequencer's state lock. A proposal settles
- * once: by apply, by failure, or because its leadership or its partition ended; whatever comes
- * later changes no answer.
+ * <p>Mutable fields are guarded by the sequencer's state lock.
  */
 abstract sealed class Proposal implements ProposalCallback {
 
   final Sequencer sequencer;
   final ByteBuffer batch;
   final long term;
-  private boolean settled;
 
   private Proposal(Sequencer sequencer, ByteBuffer batch, long term) {
     this.sequencer = sequencer;
@@ -31,14 +27,9 @@ abstract sealed class Proposal implements ProposalCallback {
     this.term = term;
   }
 
-  /** Bytes that admission control counts. */
-  abstract int chargedBytes();
-
-  /** False when it was settled before. */
-  final boolean settle() {
-    boolean first = !settled;
-    settled = true;
-    return first;
+  /** Returns the bytes that count against the append budget. */
+  int chargedBytes() {
+    return 0;
   }
 
   @Override
@@ -46,63 +37,49 @@ abstract sealed class Proposal implements ProposalCallback {
     sequencer.failed(this, failure);
   }
 
-  /** An entry of the leader's own, such as TIME: nobody waits for it. */
+  /** A housekeeping entry, such as TIME, for which no request waits. */
   static final class OfControl extends Proposal {
 
     OfControl(Sequencer sequencer, ByteBuffer batch, long term) {
       super(sequencer, batch, term);
     }
-
-    @Override
-    int chargedBytes() {
-      return 0;
-    }
   }
 
-  /** A control entry with somebody who wants to know what became of it. */
+  /** A control entry for which a request waits. */
   static final class OfCommand extends Proposal {
 
-    /** Gets an empty error when the entry is applied. */
-    final Consumer<ErrorInfo> done;
-
-    /** Before that: what its group commands did, on the FSM thread; null when it has none. */
+    /** Receives the outcomes of the entry's group commands before {@link #done}, or is null. */
     final Consumer<List<GroupOutcome>> outcomes;
+
+    /** Receives null when the entry is applied, or else the error. */
+    final Consumer<PartitionError> done;
 
     OfCommand(
         Sequencer sequencer,
         ByteBuffer batch,
         long term,
         Consumer<List<GroupOutcome>> outcomes,
-        Consumer<ErrorInfo> done) {
+        Consumer<PartitionError> done) {
       super(sequencer, batch, term);
       this.outcomes = outcomes;
       this.done = done;
     }
-
-    @Override
-    int chargedBytes() {
-      return 0;
-    }
   }
 
-  /** A producer's batch, with those who wait for its outcome. */
+  /** A record batch, with the original request and any retries that wait for its result. */
   static final class OfRecords extends Proposal {
 
-    /** Retries of one batch in flight that may wait; a client has at most one at a time. */
+    /** The limit for waiting retries. A well-behaved client has at most one. */
     static final int MAX_PARKED = 8;
 
-    /** Null for a producer without an id. */
+    /** Null if the producer is not idempotent. */
     final BatchId id;
 
-    private Consumer<ProduceResult> done;
-    private List<Consumer<ProduceResult>> parked = List.of();
+    private Consumer<AppendResult> done;
+    private List<Consumer<AppendResult>> parked = List.of();
 
     OfRecords(
-        Sequencer sequencer,
-        ByteBuffer batch,
-        long term,
-        BatchId id,
-        Consumer<ProduceResult> done) {
+        Sequencer sequencer, ByteBuffer batch, long term, BatchId id, Consumer<AppendResult> done) {
       super(sequencer, batch, term);
       this.id = id;
       this.done = done;
@@ -113,8 +90,8 @@ abstract sealed class Proposal implements ProposalCallback {
       return batch.remaining();
     }
 
-    /** False when too many wait already. */
-    boolean park(Consumer<ProduceResult> retry) {
+    /** Adds a waiting retry. Returns false if the limit is reached. */
+    boolean park(Consumer<AppendResult> retry) {
       if (parked.size() >= MAX_PARKED) {
         return false;
       }
@@ -125,15 +102,15 @@ abstract sealed class Proposal implements ProposalCallback {
       return true;
     }
 
-    /** The first sender; null when it has its answer. */
-    Consumer<ProduceResult> takeFirst() {
-      Consumer<ProduceResult> first = done;
+    /** Removes and returns the original request's callback, or null if it was already removed. */
+    Consumer<AppendResult> takeFirst() {
+      Consumer<AppendResult> first = done;
       done = null;
       return first;
     }
 
-    List<Consumer<ProduceResult>> takeParked() {
-      List<Consumer<ProduceResult>> waiting = parked;
+    List<Consumer<AppendResult>> takeParked() {
+      List<Consumer<AppendResult>> waiting = parked;
       parked = List.of();
       return waiting;
     }

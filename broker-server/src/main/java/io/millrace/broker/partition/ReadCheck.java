@@ -1,30 +1,24 @@
 package io.millrace.broker.partition;
 
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.OffsetRange;
+/** Whether a position can be read. It is determined without touching any file. */
+public sealed interface ReadCheck {
 
-/** What a partition says to a reader at a position, before any file is touched. */
-sealed interface ReadCheck {
-
-  /** Records from the position up to {@code endOffset} (exclusive) may be read. */
+  /** Records are available from the position up to {@code endOffset}, exclusive. */
   record Ready(long endOffset) implements ReadCheck {}
 
-  /**
-   * Nothing yet.
-   *
-   * @param writePending the next records are committed and the local write is about to follow
-   */
-  record Wait(boolean writePending) implements ReadCheck {}
+  /** The position is valid, but its record is not yet committed or not yet written locally. */
+  record Wait() implements ReadCheck {}
 
   /**
-   * Nothing, now or later, from this position at this replica.
+   * The position cannot be read from this replica.
    *
-   * @param recordsLost how many are gone below the log start, else 0
-   * @param truncated the range that the reader has seen and the log has no more, or null
+   * @param nextValidOffset where reading can continue if retention or truncation has removed the
+   *     position, otherwise -1
    */
-  record Failed(ErrorInfo error, long recordsLost, OffsetRange truncated) implements ReadCheck {}
+  record Failed(PartitionError error, long nextValidOffset) implements ReadCheck {
 
-  static Failed failed(ErrorInfo error) {
-    return new Failed(error, 0, null);
+    Failed(PartitionError error) {
+      this(error, -1);
+    }
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -10,17 +11,19 @@ import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.ProduceBatch;
-import io.millrace.protocol.message.ProduceResult;
+import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.LongSupplier;
 
 /**
  * Decides what a leader appends to its partition, and in which order.
@@ -59,20 +62,17 @@ final class Sequencer {
   private final ReentrantLock orderLock = new ReentrantLock();
 
   /** Answers of failures that raft reported inside propose; guarded by the order lock. */
-  private Callbacks failedWhileProposing = new Callbacks();
+  private Callbacks failedWhileProposing;
 
   private final Object stateLock = new Object();
   private final LogClock logClock;
   private final InFlightProposals inFlight;
   private long leaderTerm;
-  private ErrorInfo stopReason;
+  private PartitionError stopReason;
   private CompletableFuture<Void> drained;
 
   /** Written under the state lock; read without it for a cheap first look. */
   private volatile State state = State.NOT_LEADING;
-
-  /** For receipts only. */
-  private volatile long logStartOffset;
 
   Sequencer(
       PartitionId id,
@@ -80,7 +80,7 @@ final class Sequencer {
       PartitionEnvironment environment,
       RaftGroup raft,
       ProducerTable<Proposal.OfRecords> producers,
-      PartitionSizeLimit limit) {
+      LongSupplier storedBytes) {
     this.id = id;
     this.settings = settings;
     this.environment = environment;
@@ -88,43 +88,33 @@ final class Sequencer {
     this.raft = raft;
     this.producers = producers;
     this.logClock = new LogClock(settings.producerExpiryMillis());
-    this.inFlight =
-        new InFlightProposals(
-            id, settings, environment.appendBudget(), limit, raft::votersLowOnSpace);
+    this.inFlight = new InFlightProposals(id, settings, environment, raft, storedBytes);
   }
 
-  // ------------------------------------------------------------------------------------- produce
-
-  void produce(ProduceBatch request, ByteBuffer batch, Consumer<ProduceResult> done) {
-    ErrorInfo error = precheck();
+  /** Implements {@link Partition#append}. */
+  void append(ByteBuffer batch, long expectedTerm, boolean resume, Consumer<AppendResult> done) {
+    // Validation reads the whole batch, so it runs outside the locks and only on the leader.
+    PartitionError error = state == State.TRANSFERRING ? null : checkState(0);
     if (error == null) {
-      error =
-          BatchCheck.rejection(
-              id, settings.maxBatchBytes(), environment.clock().ownMillis(), request, batch);
+      error = validate(batch);
     }
     if (error != null) {
-      reject(error, done);
-      return;
+      Callbacks.run(done, rejected(error));
+    } else {
+      proposeInOrder(proposals -> admit(batch, expectedTerm, resume, done, proposals), done);
     }
-    BatchId batchId = BatchId.of(batch, batch.position());
-    List<Proposal> proposals = new ArrayList<>(1);
-    ProduceResult result;
-    Callbacks failed;
-    orderLock.lock();
+  }
+
+  private PartitionError validate(ByteBuffer batch) {
     try {
-      synchronized (stateLock) {
-        result = admit(request, batch, batchId, done, proposals);
-      }
-      failed = propose(proposals);
-    } finally {
-      orderLock.unlock();
+      BatchValidator.validate(
+          batch,
+          settings.maxBatchBytes(),
+          BatchValidator.Limits.at(environment.clock().ownMillis()));
+      return null;
+    } catch (InvalidBatchException e) {
+      return id.error(e.code(), "%s", e.getMessage());
     }
-    if (result != null && result.hasError()) {
-      reject(result.getError(), done);
-    } else if (result != null) {
-      Callbacks.run(done, result);
-    }
-    failed.run();
   }
 
   /**
@@ -136,7 +126,7 @@ final class Sequencer {
    * @param done gets an empty error when the move is applied, else why it is not; exactly once, on
    *     any thread
    */
-  void moveLogStart(long logStartOffset, Consumer<ErrorInfo> done) {
+  void moveLogStart(long logStartOffset, Consumer<PartitionError> done) {
     ByteBuffer entry =
         ControlBatch.encode(
             ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(logStartOffset).build());
@@ -150,7 +140,7 @@ final class Sequencer {
    * @param done as for {@link #moveLogStart}
    */
   void appendGroupCommands(
-      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<ErrorInfo> done) {
+      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<PartitionError> done) {
     command(entry, false, outcomes, done);
   }
 
@@ -158,55 +148,50 @@ final class Sequencer {
       ByteBuffer entry,
       boolean advanceLogTime,
       Consumer<List<GroupOutcome>> outcomes,
-      Consumer<ErrorInfo> done) {
-    List<Proposal> proposals = new ArrayList<>(2);
-    ErrorInfo error = precheck();
-    Callbacks failed;
-    orderLock.lock();
-    try {
-      if (error == null) {
-        synchronized (stateLock) {
-          error = checkState(0);
-          if (error == null) {
-            error = inFlight.admit(0);
-          }
+      Consumer<PartitionError> done) {
+    proposeInOrder(
+        proposals -> {
+          PartitionError error = state == State.OPEN ? inFlight.admit(0) : checkState(0);
           if (error == null) {
             if (advanceLogTime) {
               addControlEntries(proposals);
             }
             proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done));
-            inFlight.add(proposals);
           }
+          return error;
+        },
+        done);
+  }
+
+  /**
+   * Makes a decision and proposes its entries before any other decision can be made.
+   *
+   * @param decision runs under both locks and adds the entries to propose. It returns the result
+   *     for {@code done}, or null if a proposal will deliver the result later.
+   */
+  private <T> void proposeInOrder(Function<List<Proposal>, T> decision, Consumer<T> done) {
+    List<Proposal> proposals = new ArrayList<>(1);
+    Callbacks callbacks = new Callbacks();
+    orderLock.lock();
+    try {
+      synchronized (stateLock) {
+        T result = decision.apply(proposals);
+        inFlight.add(proposals);
+        if (result != null) {
+          callbacks.add(done, result);
         }
       }
-      failed = propose(proposals);
+      failedWhileProposing = callbacks;
+      proposals.forEach(this::propose);
     } finally {
       orderLock.unlock();
     }
-    if (error != null) {
-      Callbacks.run(done, error);
-    }
-    failed.run();
+    callbacks.run();
   }
 
-  private void reject(ErrorInfo error, Consumer<ProduceResult> done) {
-    counters.produceRejected(ErrorCode.of(error.getCode()));
-    Callbacks.run(done, ProduceResults.error(error));
-  }
-
-  /** What needs no look at the batch. There are no lanes in these states, so none to close. */
-  private ErrorInfo precheck() {
-    return switch (state) {
-      case NOT_LEADING -> ProduceResults.notLeading(id, raft);
-      case STOPPED -> stopReason();
-      case OPEN, TRANSFERRING -> null;
-    };
-  }
-
-  private ErrorInfo stopReason() {
-    synchronized (stateLock) {
-      return stopReason;
-    }
+  private AppendResult rejected(PartitionError error) {
+    counters.produceRejected(error.code());
+    return AppendResult.failed(error);
   }
 
   /**
@@ -215,24 +200,25 @@ final class Sequencer {
    * @param proposals gets what to propose, in order
    * @return the answer, or null when {@code done} waits
    */
-  private ProduceResult admit(
-      ProduceBatch request,
+  private AppendResult admit(
       ByteBuffer batch,
-      BatchId batchId,
-      Consumer<ProduceResult> done,
+      long expectedTerm,
+      boolean resume,
+      Consumer<AppendResult> done,
       List<Proposal> proposals) {
-    ErrorInfo error = checkState(request.getExpectedTerm());
+    BatchId batchId = BatchId.of(batch, batch.position());
+    PartitionError error = checkState(expectedTerm);
     if (error == null && batchId != null) {
-      Decision<Proposal.OfRecords> decision = producers.decide(batchId, request.getResume());
+      Decision<Proposal.OfRecords> decision = producers.decide(batchId, resume);
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
         counters.increment(Counter.DUPLICATES_ACKNOWLEDGED);
-        return ack(stored.baseOffset(), stored.term(), true);
+        return AppendResult.ack(stored.baseOffset(), stored.term(), true);
       }
       if (decision instanceof Decision.DuplicatePending<Proposal.OfRecords> pending) {
         return park(pending.original(), done);
       }
       if (decision instanceof Decision.Reject<Proposal.OfRecords> reject) {
-        error = reject.code().toInfo(id + ": " + reject.text());
+        error = id.error(reject.code(), "%s", reject.text());
         expireIdleProducers(proposals);
       }
     }
@@ -243,12 +229,11 @@ final class Sequencer {
       if (batchId != null && state != State.NOT_LEADING) {
         producers.rejected(batchId);
       }
-      return ProduceResults.error(error);
+      return rejected(error);
     }
     addControlEntries(proposals);
     Proposal.OfRecords proposal = new Proposal.OfRecords(this, batch, leaderTerm, batchId, done);
     proposals.add(proposal);
-    inFlight.add(proposals);
     if (batchId != null) {
       producers.accepted(batchId, proposal);
     }
@@ -256,27 +241,25 @@ final class Sequencer {
     return null;
   }
 
-  private ErrorInfo checkState(long expectedTerm) {
+  private PartitionError checkState(long expectedTerm) {
     return switch (state) {
-      case NOT_LEADING -> ProduceResults.notLeading(id, raft);
+      case NOT_LEADING -> PartitionError.notLeader(id, raft);
       case STOPPED -> stopReason;
-      case TRANSFERRING ->
-          ErrorCode.NOT_READY.toInfo(id + ": leadership is moving to another broker");
+      case TRANSFERRING -> id.error(ErrorCode.NOT_READY, "leadership is being transferred");
       case OPEN ->
           expectedTerm == 0 || expectedTerm == leaderTerm
               ? null
-              : ErrorCode.STALE_TERM.toInfo(
-                  id + ": the request expects term " + expectedTerm + ", it is " + leaderTerm);
+              : id.error(ErrorCode.STALE_TERM, "the term is %s, not %s", leaderTerm, expectedTerm);
     };
   }
 
-  private ProduceResult park(Proposal.OfRecords original, Consumer<ProduceResult> done) {
+  private AppendResult park(Proposal.OfRecords original, Consumer<AppendResult> done) {
     if (original.park(done)) {
       counters.increment(Counter.DUPLICATES_PARKED);
       return null;
     }
-    return ProduceResults.error(
-        ProduceResults.unknown(
+    return rejected(
+        PartitionError.outcomeUnknown(
             id, Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " wait already"));
   }
 
@@ -285,7 +268,6 @@ final class Sequencer {
     boolean due = logClock.expiryDue(nowForAge(), producers.oldestLogTime());
     if (due && inFlight.admit(0) == null) {
       addControlEntries(proposals);
-      inFlight.add(proposals);
     }
   }
 
@@ -308,84 +290,70 @@ final class Sequencer {
     }
   }
 
-  /**
-   * Under the order lock.
-   *
-   * @return answers of what raft refused at once, to be given when no lock is held
-   */
-  private Callbacks propose(List<Proposal> proposals) {
-    proposals.forEach(this::propose);
-    if (failedWhileProposing.isEmpty()) {
-      return Callbacks.NONE;
-    }
-    Callbacks failed = failedWhileProposing;
-    failedWhileProposing = new Callbacks();
-    return failed;
-  }
-
   private void propose(Proposal proposal) {
     try {
       raft.propose(proposal.batch, proposal.term, proposal);
     } catch (RuntimeException e) {
-      environment.fault(id + ": propose threw " + e);
+      environment.fatalErrorHandler().fatal(id + ": propose threw " + e);
       failed(proposal, new ProposalFailure(false, "propose threw " + e));
     }
   }
 
-  private ProduceResult ack(long baseOffset, long term, boolean duplicate) {
-    return ProduceResults.ack(baseOffset, term, settings.fsync(), logStartOffset, duplicate);
-  }
-
-  // ---------------------------------------------------------------------- outcomes, FSM thread
-
-  /** A record batch is applied at {@code baseOffset}, and readable from now on. */
-  void recordsApplied(
+  /**
+   * Acknowledges a committed batch. <b>This is the only place where a new batch is acked.</b>
+   *
+   * <p>Raft applies an entry only after a majority of replicas has appended it (Raft section 5.3).
+   * A replica reports an append only when {@link PartitionLog#append} has returned, and with {@code
+   * fsync=always} that method returns only after the fsync. So an ack means that a majority has the
+   * batch on disk. That majority need not include the leader.
+   *
+   * <p>Followers run this method too. They update the producer table and have nobody to notify.
+   *
+   * @param local the proposal, if this replica made it
+   */
+  void acknowledge(
       long index, ByteBuffer batch, long baseOffset, long term, ProposalCallback local) {
-    int pos = batch.position();
-    BatchId batchId = BatchId.of(batch, pos);
+    BatchId batchId = BatchId.of(batch, batch.position());
     Proposal.OfRecords proposal =
         local instanceof Proposal.OfRecords own && own.sequencer == this ? own : null;
-    Consumer<ProduceResult> first = null;
-    List<Consumer<ProduceResult>> parked = List.of();
-    CompletableFuture<Void> nowDrained;
+    Callbacks callbacks = new Callbacks();
     synchronized (stateLock) {
       if (batchId != null) {
         Proposal.OfRecords known = producers.applied(batchId, baseOffset, term, logClock.applied());
         if (proposal == null) {
-          // Its proposer was told "unknown"; retries may wait for it.
+          // The original request got OUTCOME_UNKNOWN, but retries may be waiting.
           proposal = known;
         }
       }
       if (proposal != null) {
         inFlight.applied(proposal, index);
-        first = proposal.takeFirst();
-        parked = proposal.takeParked();
+        Consumer<AppendResult> original = proposal.takeFirst();
+        if (original != null) {
+          counters.increment(Counter.BATCHES_ACKNOWLEDGED);
+          counters.add(
+              Counter.RECORDS_ACKNOWLEDGED, BatchHeader.recordCount(batch, batch.position()));
+          counters.add(Counter.BYTES_ACKNOWLEDGED, batch.remaining());
+          callbacks.add(original, AppendResult.ack(baseOffset, term, false));
+        }
+        for (Consumer<AppendResult> retry : proposal.takeParked()) {
+          callbacks.add(retry, AppendResult.ack(baseOffset, term, true));
+        }
       }
-      nowDrained = takeDrained();
+      checkDrained(callbacks);
     }
-    if (first != null) {
-      counters.increment(Counter.BATCHES_ACKNOWLEDGED);
-      Callbacks.run(first, ack(baseOffset, term, false));
-    }
-    if (!parked.isEmpty()) {
-      ProduceResult duplicate = ack(baseOffset, term, true);
-      parked.forEach(done -> Callbacks.run(done, duplicate));
-    }
-    complete(nowDrained);
+    callbacks.run();
   }
 
   void controlApplied(long index, ProposalCallback local) {
     if (local instanceof Proposal own && own.sequencer == this) {
-      boolean first;
-      CompletableFuture<Void> nowDrained;
+      Callbacks callbacks = new Callbacks();
       synchronized (stateLock) {
-        first = inFlight.applied(own, index);
-        nowDrained = takeDrained();
+        if (inFlight.applied(own, index) && own instanceof Proposal.OfCommand command) {
+          callbacks.add(command.done, null);
+        }
+        checkDrained(callbacks);
       }
-      if (first && own instanceof Proposal.OfCommand command) {
-        Callbacks.run(command.done, ErrorInfo.getDefaultInstance());
-      }
-      complete(nowDrained);
+      callbacks.run();
     }
   }
 
@@ -402,12 +370,6 @@ final class Sequencer {
     }
   }
 
-  void logStartMoved(long newLogStart) {
-    logStartOffset = newLogStart;
-  }
-
-  // ------------------------------------------------------------------------ outcomes, any thread
-
   /** The local log ends with this entry. */
   void logWritten(long lastIndex) {
     synchronized (stateLock) {
@@ -416,49 +378,40 @@ final class Sequencer {
   }
 
   void failed(Proposal proposal, ProposalFailure failure) {
-    Callbacks callbacks = new Callbacks();
-    CompletableFuture<Void> nowDrained;
+    boolean insidePropose = orderLock.isHeldByCurrentThread();
+    Callbacks callbacks = insidePropose ? failedWhileProposing : new Callbacks();
     synchronized (stateLock) {
-      if (!inFlight.settle(proposal)) {
+      if (!inFlight.remove(proposal)) {
         return;
       }
       if (proposal instanceof Proposal.OfRecords records) {
         if (records.id != null) {
           producers.failed(records.id, records, failure.certainlyNotAppended());
         }
-        failBatch(records, ProduceResults.failed(id, raft, failure), callbacks);
+        failBatch(records, PartitionError.proposalFailed(id, raft, failure), callbacks);
       } else if (proposal instanceof Proposal.OfCommand command) {
-        callbacks.add(command.done, ProduceResults.failed(id, raft, failure));
+        callbacks.add(command.done, PartitionError.proposalFailed(id, raft, failure));
       } else {
         logClock.forgetProposed();
       }
-      nowDrained = takeDrained();
+      checkDrained(callbacks);
     }
-    if (orderLock.isHeldByCurrentThread()) {
-      failedWhileProposing.addAll(callbacks);
-    } else {
+    if (!insidePropose) {
       callbacks.run();
     }
-    complete(nowDrained);
   }
 
-  private void failBatch(Proposal.OfRecords records, ErrorInfo error, Callbacks callbacks) {
-    Consumer<ProduceResult> first = records.takeFirst();
-    List<Consumer<ProduceResult>> parked = records.takeParked();
-    int waiting = parked.size() + (first == null ? 0 : 1);
-    ErrorCode code = ErrorCode.of(error.getCode());
-    for (int i = 0; i < waiting; i++) {
-      counters.produceRejected(code);
+  private void failBatch(Proposal.OfRecords records, PartitionError error, Callbacks callbacks) {
+    List<Consumer<AppendResult>> waiting = new ArrayList<>(records.takeParked());
+    Consumer<AppendResult> original = records.takeFirst();
+    if (original != null) {
+      waiting.add(0, original);
     }
-    if (code == ErrorCode.OUTCOME_UNKNOWN) {
-      counters.add(Counter.OUTCOMES_UNKNOWN, waiting);
+    if (error.code() == ErrorCode.OUTCOME_UNKNOWN) {
+      counters.add(Counter.OUTCOMES_UNKNOWN, waiting.size());
     }
-    ProduceResult result = ProduceResults.error(error);
-    callbacks.add(first, result);
-    callbacks.addAll(parked, result);
+    waiting.forEach(done -> callbacks.add(done, rejected(error)));
   }
-
-  // ------------------------------------------------------------------------------------ leadership
 
   void leaderStarted(long term) {
     Callbacks callbacks = new Callbacks();
@@ -481,7 +434,6 @@ final class Sequencer {
 
   void leaderStopped(boolean sameTermMayResume) {
     Callbacks callbacks = new Callbacks();
-    CompletableFuture<Void> nowDrained;
     synchronized (stateLock) {
       if (state != State.STOPPED) {
         state = State.NOT_LEADING;
@@ -489,10 +441,9 @@ final class Sequencer {
       if (!sameTermMayResume) {
         clearPendingProducers("leadership was lost", callbacks);
       }
-      nowDrained = takeDrained();
+      checkDrained(callbacks);
     }
     callbacks.run();
-    complete(nowDrained);
   }
 
   /**
@@ -526,32 +477,30 @@ final class Sequencer {
   }
 
   /** Answers everything; nothing is taken any more. */
-  void stop(ErrorInfo reason) {
+  void stop(PartitionError reason) {
     Callbacks callbacks = new Callbacks();
-    CompletableFuture<Void> nowDrained;
     synchronized (stateLock) {
       if (state == State.STOPPED) {
         return;
       }
-      state = State.STOPPED;
       stopReason = reason;
-      abandonInFlight(reason.getText(), callbacks);
+      state = State.STOPPED;
+      abandonInFlight(reason.message(), callbacks);
       // The log may never write the rest: it goes with the group, and the budget stays.
       inFlight.written(Long.MAX_VALUE);
-      nowDrained = takeDrained();
+      checkDrained(callbacks);
     }
     callbacks.run();
-    complete(nowDrained);
   }
 
   /** Under the state lock: their handles will not be applied here with an answer. */
   private void abandonInFlight(String reason, Callbacks callbacks) {
     for (Proposal proposal : inFlight.all()) {
-      inFlight.settle(proposal);
+      inFlight.remove(proposal);
       if (proposal instanceof Proposal.OfRecords records) {
-        failBatch(records, ProduceResults.unknown(id, reason), callbacks);
+        failBatch(records, PartitionError.outcomeUnknown(id, reason), callbacks);
       } else if (proposal instanceof Proposal.OfCommand command) {
-        callbacks.add(command.done, ProduceResults.unknown(id, reason));
+        callbacks.add(command.done, PartitionError.outcomeUnknown(id, reason));
       }
     }
     clearPendingProducers(reason, callbacks);
@@ -561,44 +510,27 @@ final class Sequencer {
     for (Proposal.OfRecords records : producers.clearPending()) {
       if (!inFlight.contains(records)) {
         // Told "unknown" before; only retries can wait. The others wait for raft's own answer.
-        failBatch(records, ProduceResults.unknown(id, reason), callbacks);
+        failBatch(records, PartitionError.outcomeUnknown(id, reason), callbacks);
       }
     }
   }
 
-  /** Under the state lock: the future to complete behind it, or null. */
-  private CompletableFuture<Void> takeDrained() {
-    if (drained == null || (state == State.TRANSFERRING && !inFlight.isEmpty())) {
-      return null;
-    }
-    CompletableFuture<Void> done = drained;
-    drained = null;
-    return done;
-  }
-
-  private static void complete(CompletableFuture<Void> future) {
-    if (future != null) {
-      future.complete(null);
+  private void checkDrained(Callbacks callbacks) {
+    if (drained != null && (state != State.TRANSFERRING || inFlight.isEmpty())) {
+      callbacks.<Void>add(drained::complete, null);
+      drained = null;
     }
   }
 
-  // ---------------------------------------------------------------------------------------- status
-
-  int producers() {
+  void setMaxPartitionBytes(long maxBytes) {
     synchronized (stateLock) {
-      return producers.size();
+      inFlight.setMaxPartitionBytes(maxBytes);
     }
   }
 
   int inFlightEntries() {
     synchronized (stateLock) {
       return inFlight.entries();
-    }
-  }
-
-  long inFlightBytes() {
-    synchronized (stateLock) {
-      return inFlight.bytes();
     }
   }
 }

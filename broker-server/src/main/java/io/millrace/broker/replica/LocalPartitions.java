@@ -207,8 +207,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         new PartitionFactory(
             new PartitionId(id.topicId(), id.partition(), replica.topic()),
             PartitionSettings.of(
-                    replica.settings().getMaxRecordBytes(), replica.settings().getFsync())
-                .withMaxPartitionBytes(replica.settings().getMaxPartitionBytes()),
+                replica.settings().getMaxRecordBytes(), replica.settings().getMaxPartitionBytes()),
             environment,
             leaders,
             serving,

@@ -105,12 +105,14 @@ public final class ConsumerGroupTable {
           code, "group " + group + ": " + text, current, false, logStartOffset, nextOffset);
     }
 
+    GroupOutcome fenced(long epoch) {
+      return rejected(ErrorCode.CLAIM_FENCED, current.describeFenced(epoch));
+    }
+
     GroupOutcome accepted(GroupOffsets after, boolean started) {
       return new GroupOutcome(ErrorCode.NONE, "", after, started, logStartOffset, nextOffset);
     }
   }
-
-  // --------------------------------------------------------------------------------------- claim
 
   private static GroupOutcome claim(Context context, ClaimCommand claim) {
     GroupOffsets current = context.current;
@@ -118,14 +120,7 @@ public final class ConsumerGroupTable {
         claim.getEpoch() == current.fenceEpoch() && claim.getMember().equals(current.member());
     if (claim.getEpoch() < current.fenceEpoch()
         || (claim.getEpoch() == current.fenceEpoch() && !retry)) {
-      return context.rejected(
-          ErrorCode.CLAIM_FENCED,
-          "claim with epoch "
-              + claim.getEpoch()
-              + ", but epoch "
-              + current.fenceEpoch()
-              + holder(current)
-              + " is newer");
+      return context.fenced(claim.getEpoch());
     }
     GroupOffsets claimed = current.claimedBy(claim.getEpoch(), claim.getMember());
     if (current.processed() != null) {
@@ -153,12 +148,6 @@ public final class ConsumerGroupTable {
               null);
     };
   }
-
-  private static String holder(GroupOffsets current) {
-    return current.member().isEmpty() ? " of a tool" : " of member " + current.member();
-  }
-
-  // -------------------------------------------------------------------------------------- commit
 
   private static GroupOutcome commit(Context context, CommitCommand commit) {
     GroupOffsets current = context.current;
@@ -199,22 +188,10 @@ public final class ConsumerGroupTable {
     GroupOffsets current = context.current;
     long epoch = commit.getClaimEpoch();
     if (epoch < current.fenceEpoch()) {
-      return context.rejected(
-          ErrorCode.CLAIM_FENCED,
-          "commit with claim "
-              + epoch
-              + ", but epoch "
-              + current.fenceEpoch()
-              + holder(current)
-              + " holds the partition");
+      return context.fenced(epoch);
     }
     if (epoch > current.fenceEpoch()) {
-      return context.rejected(
-          ErrorCode.NOT_CLAIMED,
-          "commit with claim "
-              + epoch
-              + ", which was never made here; the newest is "
-              + current.fenceEpoch());
+      return context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
     }
     if (current.held()) {
       return null;
@@ -224,22 +201,14 @@ public final class ConsumerGroupTable {
             && current.processed().union(requested).equals(current.processed());
     return addsNothing && !commit.getRewind()
         ? context.accepted(current, false)
-        : context.rejected(
-            ErrorCode.NOT_CLAIMED, "commit with claim " + epoch + ", which has been released");
+        : context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
   }
 
   private static GroupOutcome checkAdminCommit(Context context, CommitCommand commit) {
     GroupOffsets current = context.current;
     long fence = commit.getFenceEpoch();
     if (fence != 0 && fence < current.fenceEpoch()) {
-      return context.rejected(
-          ErrorCode.CLAIM_FENCED,
-          "commit with fence "
-              + fence
-              + ", but epoch "
-              + current.fenceEpoch()
-              + holder(current)
-              + " is newer");
+      return context.fenced(fence);
     }
     boolean raisesFence = fence > current.fenceEpoch();
     return current.held() && !raisesFence
@@ -252,19 +221,10 @@ public final class ConsumerGroupTable {
         : null;
   }
 
-  // --------------------------------------------------------------------------------------- erase
-
   private static GroupOutcome erase(Context context, EraseCommand erase) {
     long fence = erase.getFenceEpoch();
     if (fence < context.current.fenceEpoch()) {
-      return context.rejected(
-          ErrorCode.CLAIM_FENCED,
-          "deletion with fence "
-              + fence
-              + ", but epoch "
-              + context.current.fenceEpoch()
-              + holder(context.current)
-              + " is newer");
+      return context.fenced(fence);
     }
     return context.accepted(new GroupOffsets(fence, "", false, null, "", 0), false);
   }
@@ -306,8 +266,6 @@ public final class ConsumerGroupTable {
     count(-bytes);
     discarded = true;
   }
-
-  // --------------------------------------------------------------------------------------- image
 
   /** Sorted by name, so that equal states have equal bytes. */
   public List<GroupImage> toImage() {

@@ -19,7 +19,8 @@ public record GroupOffsets(
     String metadata,
     long commitTimeMillis) {
 
-  static final GroupOffsets NONE = new GroupOffsets(0, "", false, null, "", 0);
+  /** The state of a group that the partition has never seen. */
+  public static final GroupOffsets NONE = new GroupOffsets(0, "", false, null, "", 0);
 
   /** Of the record and its map entry on the heap, without name, member, ranges and metadata. */
   private static final int FIXED_BYTES = 200;
@@ -27,6 +28,24 @@ public record GroupOffsets(
   /** What is left of a deleted group: its fence. */
   boolean isTombstone() {
     return processed == null && !held;
+  }
+
+  /** Returns the member that owns the partition, or an empty string if none does. */
+  public String holder() {
+    return held ? member : "";
+  }
+
+  /** Explains why a request with an older epoch is rejected. */
+  public String describeFenced(long epoch) {
+    String owner = member.isEmpty() ? "an admin operation" : "member " + member;
+    return "epoch " + epoch + " is fenced by epoch " + fenceEpoch + " of " + owner;
+  }
+
+  /** Explains why an epoch that is not fenced does not own the partition either. */
+  public String describeNotClaimed(long epoch) {
+    return epoch > fenceEpoch
+        ? "claim " + epoch + " was never made; the newest is " + fenceEpoch
+        : "claim " + epoch + " has been released";
   }
 
   GroupOffsets claimedBy(long epoch, String claimant) {

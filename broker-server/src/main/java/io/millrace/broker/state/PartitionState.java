@@ -32,11 +32,6 @@ public final class PartitionState<H> {
   private long logStartOffset;
   private long logTime;
 
-  /** With groups that nobody counts the bytes of. */
-  public PartitionState(ProducerTable<H> producers) {
-    this(producers, new ConsumerGroupTable(bytes -> {}));
-  }
-
   public PartitionState(ProducerTable<H> producers, ConsumerGroupTable groups) {
     this.producers = producers;
     this.groups = groups;

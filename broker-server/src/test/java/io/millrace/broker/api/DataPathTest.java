@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
@@ -16,17 +18,13 @@ import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkCounters;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.partition.AppendBudget;
-import io.millrace.broker.partition.FetchBudget;
 import io.millrace.broker.partition.FetchCoordinator;
-import io.millrace.broker.partition.FetchLimits;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionCounters;
-import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
-import io.millrace.broker.partition.SliceInspector;
+import io.millrace.broker.partition.TestEnvironments;
 import io.millrace.broker.peer.ClusterClock;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
@@ -86,7 +84,8 @@ class DataPathTest {
   private final HashedWheelTimer timer = new HashedWheelTimer(5, TimeUnit.MILLISECONDS);
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
   private final PartitionCounters counters = new PartitionCounters();
-  private final FetchBudget fetchBudget = new FetchBudget(64 << 20, 100);
+  private final ByteBudget fetchBudget = new ByteBudget(64 << 20);
+  private final ThreadScheduler scheduler = new ThreadScheduler("fetch-timer");
   private final List<String> faults = new ArrayList<>();
   private PartitionLog log;
   private SoloRaft raft;
@@ -109,33 +108,25 @@ class DataPathTest {
     raft = new SoloRaft(log);
     PartitionSettings settings =
         new PartitionSettings(
-            PartitionSettings.DEFAULT_MAX_RECORD_BYTES,
-            io.millrace.protocol.message.FsyncPolicy.FSYNC_OS,
+            (1 << 20),
             MAX_PENDING_BYTES,
             PartitionSettings.DEFAULT_MAX_PENDING_ENTRIES,
             PartitionSettings.DEFAULT_PRODUCER_EXPIRY_MILLIS,
-            PartitionSettings.DEFAULT_MAX_PRODUCERS);
+            PartitionSettings.DEFAULT_MAX_PRODUCERS,
+            0);
     partition =
         new Partition(
             ID,
             settings,
-            new PartitionEnvironment(
-                new ClusterClock(), new AppendBudget(64 << 20), counters, faults::add),
+            TestEnvironments.of(
+                new ClusterClock(), new ByteBudget(64 << 20), counters, faults::add),
             raft,
             log);
     raft.lead(partition);
     PartitionLookup lookup =
         (topicId, number) ->
             topicId.equals(ID.topicId()) && number == ID.partition() ? partition : null;
-    fetches =
-        new FetchCoordinator(
-            new FetchCoordinator.Context(
-                timer,
-                readers,
-                fetchBudget,
-                FetchLimits.defaults(),
-                counters,
-                SliceInspector.EVERY_HEADER));
+    fetches = new FetchCoordinator(scheduler, readers, fetchBudget, 100, counters);
     DeduplicatingErrorLog errors =
         new DeduplicatingErrorLog(LoggerFactory.getLogger(DataPathTest.class));
     RequestLimits limits = new RequestLimits(10, 10);
@@ -146,7 +137,7 @@ class DataPathTest {
             new Routes(
                 List.of(
                     new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"),
-                    new ProduceHandler(lookup, timer, limits, errors),
+                    new ProduceHandler(lookup, timer, limits),
                     new FetchHandler(fetches, lookup),
                     new ListOffsetsHandler(lookup, readers, limits, errors),
                     new DeleteRecordsHandler(lookup, timer, limits, errors))),
@@ -166,9 +157,10 @@ class DataPathTest {
     log.close();
     readers.shutdownNow();
     timer.stop();
+    scheduler.close();
     assertThat(faults).isEmpty();
-    assertThat(fetchBudget.responseBytes()).isZero();
-    assertThat(fetchBudget.waiting()).isZero();
+    assertThat(fetchBudget.used()).isZero();
+    assertThat(fetches.waiting()).isZero();
   }
 
   // -------------------------------------------------------------------------------------- helpers
@@ -528,11 +520,11 @@ class DataPathTest {
     try (RawClient reader = new RawClient(address)) {
       reader.hello();
       reader.send(ApiKind.FETCH, 1, fetchFrom(0).build());
-      await().until(() -> fetchBudget.waiting() == 1);
+      await().until(() -> fetches.waiting() == 1);
       produce(batch("now"));
       assertThat(values(reader.read().payload())).containsExactly("0=now");
     }
-    await().until(() -> fetchBudget.waiting() == 0);
+    await().until(() -> fetches.waiting() == 0);
   }
 
   @Test
@@ -542,9 +534,9 @@ class DataPathTest {
       for (int i = 0; i < 5; i++) {
         reader.send(ApiKind.FETCH, i, fetchFrom(0).build());
       }
-      await().until(() -> fetchBudget.waiting() == 5);
+      await().until(() -> fetches.waiting() == 5);
     }
-    await().until(() -> fetchBudget.waiting() == 0);
+    await().until(() -> fetches.waiting() == 0);
     assertThat(counters.value(PartitionCounters.Counter.FETCHES_CANCELLED)).isEqualTo(5);
     assertThat(counters.value(PartitionCounters.Counter.FETCHES_EXPIRED)).isZero();
   }
@@ -585,7 +577,7 @@ class DataPathTest {
     assertThat(byName.getResults(2).getError().getCode())
         .isEqualTo(ErrorCode.UNKNOWN_PARTITION.number());
     assertThat(byName.getResults(3).getError().getText())
-        .isEqualTo("a topic id has 16 bytes, this one 0");
+        .isEqualTo("a topic id has 16 bytes, not 0");
     client.send(
         ApiKind.LIST_OFFSETS,
         2,

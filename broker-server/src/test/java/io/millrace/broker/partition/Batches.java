@@ -5,7 +5,6 @@ import io.millrace.broker.state.Sequences;
 import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.message.ProduceBatch;
 import java.nio.ByteBuffer;
 import java.util.List;
 
@@ -34,13 +33,5 @@ final class Batches {
       writer.tryAppend(TIMESTAMP, null, value, List.of());
     }
     return writer;
-  }
-
-  static ProduceBatch.Builder request(PartitionId id, ByteBuffer batch) {
-    return ProduceBatch.newBuilder()
-        .setTopicId(id.topicIdBytes())
-        .setPartition(id.partition())
-        .setSize(batch.remaining())
-        .setCrc(BatchHeader.crc(batch, batch.position()));
   }
 }

@@ -23,7 +23,7 @@ final class CountingMachine implements ReplicaStateMachine {
   public void apply(long index, long term, ByteBuffer batch, ProposalCallback local) {
     if (!BatchHeader.isControl(batch, batch.position())) {
       long base = state.append(BatchHeader.recordCount(batch, batch.position()));
-      sequencer.recordsApplied(index, batch, base, term, local);
+      sequencer.acknowledge(index, batch, base, term, local);
       return;
     }
     ControlEntry entry = ControlEntry.decode(batch);

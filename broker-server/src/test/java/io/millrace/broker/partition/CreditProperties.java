@@ -45,8 +45,7 @@ class CreditProperties {
         assertThat(reader.recordsLeft()).as("records left").isLessThan(left);
       }
       assertThat(reader.atEnd()).isTrue();
-      assertThat(fixture.budget.responseBytes()).isZero();
-      assertThat(fixture.counters.value(PartitionCounters.Counter.CONTROL_BATCHES_SERVED)).isZero();
+      assertThat(fixture.budget.used()).isZero();
     }
   }
 

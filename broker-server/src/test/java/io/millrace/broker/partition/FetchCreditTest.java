@@ -2,25 +2,29 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.message.FetchPartition;
-import io.millrace.protocol.message.FetchRequest;
+import java.util.Arrays;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** How much of what was sent before may be handed over when there is no credit for more. */
 class FetchCreditTest {
 
-  private static long[] deliverUpTo(FetchPartition... partitions) {
-    FetchRequest.Builder request = FetchRequest.newBuilder().setPrefetchRecords(10);
-    for (FetchPartition partition : partitions) {
-      request
-          .addPartitions(partition)
-          .setInFlightRecords(request.getInFlightRecords() + partition.getInFlightRecords());
-    }
-    return new FetchCredit(request.build()).deliverUpTo(request.build());
+  private static long[] deliverUpTo(FetchParams.Target... targets) {
+    long inFlight = Arrays.stream(targets).mapToLong(target -> target.records().inFlight()).sum();
+    return FetchCredit.deliverUpTo(
+        new FetchParams(
+            List.of(targets),
+            "",
+            1,
+            100,
+            0,
+            new FetchParams.Window(10, inFlight),
+            new FetchParams.Window(100, 0)));
   }
 
-  private static FetchPartition partition(long position, long inFlight) {
-    return FetchPartition.newBuilder().setPosition(position).setInFlightRecords(inFlight).build();
+  private static FetchParams.Target partition(long position, long inFlight) {
+    return new FetchParams.Target(
+        null, position, 0, 100, new FetchParams.Window(Long.MAX_VALUE, inFlight), 0, -1);
   }
 
   /**

@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.FileRange;
 import io.millrace.broker.io.LocalDisk;
@@ -9,6 +11,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -23,15 +26,20 @@ final class FetchFixture implements AutoCloseable {
 
   /** One fetch and what became of it. */
   static final class Fetch {
-    FetchHandle handle;
+    Runnable cancel;
+    FetchResponse header;
     FetchedData response;
+
+    long bytes() {
+      return response.slices().stream().mapToLong(FetchSlice::bytes).sum();
+    }
 
     boolean done() {
       return response != null;
     }
 
     FetchResult result(int i) {
-      return response.header().getResults(i);
+      return header.getResults(i);
     }
 
     ErrorCode code(int i) {
@@ -39,44 +47,36 @@ final class FetchFixture implements AutoCloseable {
     }
 
     ErrorCode requestCode() {
-      return response.header().getContext().hasError()
-          ? ErrorCode.of(response.header().getContext().getError().getCode())
+      return header.getContext().hasError()
+          ? ErrorCode.of(header.getContext().getError().getCode())
           : ErrorCode.NONE;
     }
   }
 
   final ManualTimer timer = new ManualTimer();
   final PartitionCounters counters = new PartitionCounters();
-  final FetchBudget budget;
+  final ByteBudget budget;
   final FetchCoordinator coordinator;
   final List<PartitionFixture> partitions = new ArrayList<>();
-  SliceInspector inspector = SliceInspector.EVERY_HEADER;
+
   private volatile boolean respondedTwice;
 
   FetchFixture(Path directory, int count) {
-    this(directory, count, new FetchBudget(1 << 26, 100));
+    this(directory, count, 1 << 26, 100);
   }
 
   /** With logs in memory. */
   FetchFixture(int count) {
-    this(new SimulatedDisk(1), Path.of("/data"), count, new FetchBudget(1 << 26, 100));
+    this(new SimulatedDisk(1), Path.of("/data"), count, 1 << 26, 100);
   }
 
-  FetchFixture(Path directory, int count, FetchBudget budget) {
-    this(new LocalDisk(), directory, count, budget);
+  FetchFixture(Path directory, int count, long budgetBytes, int maxWaiting) {
+    this(new LocalDisk(), directory, count, budgetBytes, maxWaiting);
   }
 
-  private FetchFixture(Disk disk, Path directory, int count, FetchBudget budget) {
-    this.budget = budget;
-    coordinator =
-        new FetchCoordinator(
-            new FetchCoordinator.Context(
-                timer,
-                Runnable::run,
-                budget,
-                new FetchLimits(16, 1 << 20, 60_000),
-                counters,
-                slice -> inspector.controlBatches(slice)));
+  private FetchFixture(Disk disk, Path directory, int count, long budgetBytes, int maxWaiting) {
+    budget = new ByteBudget(budgetBytes);
+    coordinator = new FetchCoordinator(timer, Runnable::run, budget, maxWaiting, counters);
     for (int i = 0; i < count; i++) {
       PartitionFixture partition = new PartitionFixture(disk, directory, i);
       partition.raft.lead(1);
@@ -110,14 +110,17 @@ final class FetchFixture implements AutoCloseable {
 
   Fetch fetch(FetchRequest.Builder request) {
     Fetch fetch = new Fetch();
-    fetch.handle =
-        coordinator.fetch(
-            request.build(),
-            this::find,
-            response -> {
-              respondedTwice |= fetch.response != null;
-              fetch.response = response;
-            });
+    fetch.cancel =
+        new FetchHandler(coordinator, this::find)
+            .fetch(
+                request.build(),
+                (header, response) -> {
+                  // Throws on a control batch, which leaves the fetch without a response.
+                  response.slices().forEach(FetchFixture::baseOffsets);
+                  fetch.header = header;
+                  respondedTwice |= fetch.response != null;
+                  fetch.response = response;
+                });
     return fetch;
   }
 

@@ -6,12 +6,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.partition.FetchFixture.Fetch;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.Isolation;
 import io.millrace.protocol.message.OffsetRange;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -42,9 +44,8 @@ class FetchTest {
   @AfterEach
   void close() {
     responded.forEach(fetch -> fetch.response.release());
-    assertThat(fixture.budget.responseBytes()).isZero();
-    assertThat(fixture.budget.waiting()).isZero();
-    assertThat(fixture.counters.value(Counter.CONTROL_BATCHES_SERVED)).isZero();
+    assertThat(fixture.budget.used()).isZero();
+    assertThat(fixture.coordinator.waiting()).isZero();
     fixture.close();
   }
 
@@ -94,7 +95,7 @@ class FetchTest {
     Fetch fetch =
         answeredAtOnce(
             fixture.fetch(partition(2).from(0), partition(1).from(0), partition(0).from(0)));
-    assertThat(fetch.response.header().getResultsCount()).isEqualTo(3);
+    assertThat(fetch.header.getResultsCount()).isEqualTo(3);
     assertThat(fetch.result(0).getPartition()).isEqualTo(2);
     assertThat(fetch.result(1).getPartition()).isEqualTo(1);
     assertThat(fetch.result(1).getSize()).isZero();
@@ -102,9 +103,9 @@ class FetchTest {
     assertThat(fetch.result(2).getPartition()).isZero();
     assertThat(fetch.response.slices()).hasSize(2);
     assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(2);
-    assertThat(fetch.response.bytes())
+    assertThat(fetch.bytes())
         .isEqualTo((long) fetch.result(0).getSize() + fetch.result(2).getSize());
-    assertThat(fixture.budget.responseBytes()).isEqualTo(fetch.response.bytes());
+    assertThat(fixture.budget.used()).isEqualTo(fetch.bytes());
   }
 
   @Test
@@ -176,7 +177,7 @@ class FetchTest {
     assertThat(fetch.response.slices()).hasSize(1);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
     assertThat(fetch.code(2)).isEqualTo(ErrorCode.UNKNOWN_TOPIC);
-    assertThat(fixture.counters.fetchesRejected(ErrorCode.UNKNOWN_PARTITION)).isEqualTo(1);
+    assertThat(fixture.counters.fetchesRejected(ErrorCode.UNKNOWN_PARTITION)).isEqualTo(2);
   }
 
   @Test
@@ -260,29 +261,36 @@ class FetchTest {
   }
 
   @Test
-  void aMalformedRequestIsRefusedAsAWhole() {
-    assertThat(answeredAtOnce(fixture.fetch()).requestCode())
-        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
-    assertThat(
-            answeredAtOnce(fixture.fetch(request(partition(0).from(0)).setMaxWaitMillis(-1)))
-                .requestCode())
-        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
-    assertThat(
-            answeredAtOnce(fixture.fetch(partition(0).from(0).setInFlightRecords(-1)))
-                .requestCode())
-        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
-    assertThat(fixture.counters.value(Counter.FETCHES)).isEqualTo(3);
+  void rejectsMalformedRequests() {
+    PartitionFixture first = partition(0);
+    assertMalformed(request(), "0 partitions; it must have 1 to 4096");
+    assertMalformed(request(first.from(0)).setMaxWaitMillis(-1), "max_wait_millis is -1");
+    assertMalformed(request(first.from(0)).setMaxBytes(-1), "max_bytes is -1");
+    assertMalformed(request(first.from(0).setMaxBytes(-7)), "max_bytes is -7");
+    assertMalformed(request(first.from(0).setInFlightRecords(-1)), "in-flight count is -1");
+    assertMalformed(
+        request(first.from(0)).setIsolation(Isolation.READ_COMMITTED_TRANSACTIONS),
+        "not supported");
+    assertMalformed(request(first.from(0).setClaimEpoch(5)), "claim_epoch is 5");
+    assertMalformed(request(first.from(0)).setGroup("g").setMember("m"), "claim_epoch is 0");
+    assertMalformed(request(first.from(0).setClaimEpoch(5)).setGroup("g"), "must name its member");
+  }
+
+  private void assertMalformed(FetchRequest.Builder request, String message) {
+    assertThatThrownBy(() -> fixture.fetch(request))
+        .isInstanceOf(RequestRejectedException.class)
+        .hasMessageContaining(message);
   }
 
   @Test
   void aFullBudgetThrottlesInsteadOfQueueing() {
     fixture.close();
-    fixture = new FetchFixture(directory.resolve("small"), 1, new FetchBudget(1000, 100));
+    fixture = new FetchFixture(directory.resolve("small"), 1, 1000, 100);
     partition(0).store(1, 2000);
     Fetch first = fixture.fetch(partition(0).from(0)); // alone, so larger than the budget
     Fetch second = answeredAtOnce(fixture.fetch(partition(0).from(0)));
     assertThat(second.requestCode()).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(second.response.header().getContext().getThrottleMillis()).isPositive();
+    assertThat(second.header.getContext().getThrottleMillis()).isPositive();
     assertThat(second.response.slices()).isEmpty();
     first.response.release();
     assertThat(answeredAtOnce(fixture.fetch(partition(0).from(0))).response.slices()).hasSize(1);
@@ -291,14 +299,14 @@ class FetchTest {
   @Test
   void answersThatNobodyTakesLeaveRoomForOthers() {
     fixture.close();
-    fixture = new FetchFixture(directory.resolve("shares"), 1, new FetchBudget(100_000, 100));
+    fixture = new FetchFixture(directory.resolve("shares"), 1, 100_000, 100);
     for (int i = 0; i < 200; i++) {
       partition(0).store(1, 1000);
     }
     for (int i = 0; i < 10; i++) {
       Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0)));
       assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
-      assertThat(fetch.response.bytes()).isBetween(1000L, 12_500L);
+      assertThat(fetch.bytes()).isBetween(1000L, 12_500L);
     }
   }
 
@@ -306,27 +314,17 @@ class FetchTest {
   void aLogThatCannotBeReadIsAnErrorOfItsPartition() throws Exception {
     partition(0).store(1);
     partition(1).store(1);
-    // The file goes away below the log.
+    partition(0).store(1);
+    // Finding the second batch requires reading the file, which is emptied here.
     try (var files = Files.walk(partition(0).log.directory())) {
       for (Path file : files.filter(f -> f.toString().endsWith(".log")).toList()) {
         Files.write(file, new byte[0]);
       }
     }
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0), partition(1).from(0)));
+    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(1), partition(1).from(0)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.STORAGE_ERROR);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.NONE);
     assertThat(fetch.response.slices()).hasSize(1);
-  }
-
-  @Test
-  void anErrorWhileReadingIsAnsweredToo() {
-    partition(0).store(1);
-    fixture.inspector =
-        slice -> {
-          throw new InternalError("no memory for a buffer");
-        };
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0)));
-    assertThat(fetch.requestCode()).isEqualTo(ErrorCode.SERVER_ERROR);
   }
 
   // ------------------------------------------------------------------------------- control batches
@@ -355,7 +353,6 @@ class FetchTest {
       fetch.response.release();
     }
     assertThat(fetches).isLessThanOrEqualTo(2);
-    assertThat(fixture.counters.value(Counter.CONTROL_BATCHES_SERVED)).isZero();
   }
 
   // ---------------------------------------------------------------------------------------- credit

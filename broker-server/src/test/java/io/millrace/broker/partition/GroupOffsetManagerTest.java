@@ -2,6 +2,8 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.api.PartitionMessages;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -16,7 +18,6 @@ import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetRange;
-import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.StartPolicy;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -43,12 +44,12 @@ class GroupOffsetManagerTest {
 
   private CompletableFuture<ClaimResult> claiming(long epoch, String member, StartPolicy start) {
     CompletableFuture<ClaimResult> result = new CompletableFuture<>();
-    groups()
-        .claim(
-            "billing",
-            member,
-            ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
-            result::complete);
+    PartitionMessages.claim(
+        fixture.partition,
+        "billing",
+        member,
+        ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
+        result::complete);
     return result;
   }
 
@@ -60,7 +61,7 @@ class GroupOffsetManagerTest {
 
   private CompletableFuture<CommitResult> committing(CommitPartition.Builder commit) {
     CompletableFuture<CommitResult> result = new CompletableFuture<>();
-    groups().commit("billing", "m", commit.build(), result::complete);
+    PartitionMessages.commit(fixture.partition, "billing", commit.build(), result::complete);
     return result;
   }
 
@@ -83,7 +84,7 @@ class GroupOffsetManagerTest {
   }
 
   private OffsetFetchResult read() {
-    return groups().read("billing", 0);
+    return PartitionMessages.readOffsets(fixture.partition, "billing", 0);
   }
 
   // -------------------------------------------------------------------------- claims and commits
@@ -166,9 +167,9 @@ class GroupOffsetManagerTest {
       fixture.clock.millis += 100;
       assertThat(commit(open.clone()).hasError()).isFalse();
     }
-    CompletableFuture<ProduceResult> stored = fixture.produce(Batches.plain(1, 20));
+    CompletableFuture<AppendResult> stored = fixture.produce(Batches.plain(1, 20));
     fixture.raft.commitAll();
-    assertThat(stored.join().hasError()).isFalse();
+    assertThat(stored.join().error()).isNull();
   }
 
   @Test
@@ -185,7 +186,7 @@ class GroupOffsetManagerTest {
     commit(at(5, 0));
     assertThat(lastType()).isEqualTo(ControlType.COMMIT);
     CompletableFuture<GroupEraseResult> erased = new CompletableFuture<>();
-    groups().erase("billing", 8, erased::complete);
+    PartitionMessages.erase(fixture.partition, "billing", 8, erased::complete);
     fixture.raft.commitAll();
     assertThat(erased.join().hasError()).isFalse();
     assertThat(lastType()).isEqualTo(ControlType.GROUP_DELETE);
@@ -205,10 +206,10 @@ class GroupOffsetManagerTest {
     Partition partition =
         new Partition(
             new PartitionId(PartitionFixture.TOPIC, 7, "orders"),
-            PartitionSettings.defaults(),
-            new PartitionEnvironment(
+            PartitionSettings.of(1 << 20, 0),
+            TestEnvironments.of(
                 clock.cluster,
-                new AppendBudget(1 << 20),
+                new ByteBudget(1 << 20),
                 new PartitionCounters(),
                 what -> {
                   throw new AssertionError(what);
@@ -216,22 +217,21 @@ class GroupOffsetManagerTest {
                 (millis, task) -> {
                   delays.add(millis);
                   delayed.add(task);
-                },
-                new GroupBudget(1 << 20)),
+                }),
             raft,
             fixture.log);
     raft.attach(partition);
     raft.lead(1);
     List<CommitResult> results = new ArrayList<>();
     CommitPartition tool = CommitPartition.newBuilder().build();
-    partition.groups().commit("a", "", tool, results::add);
+    PartitionMessages.commit(partition, "a", tool, results::add);
     clock.millis += 2;
-    partition.groups().commit("b", "", tool, results::add);
+    PartitionMessages.commit(partition, "b", tool, results::add);
     assertThat(raft.inFlight()).isEqualTo(1);
     raft.commitAll();
     assertThat(raft.inFlight()).isZero();
     assertThat(delays).containsExactly(GroupCommandBatcher.INTERVAL_MILLIS - 2);
-    partition.groups().commit("c", "", tool, results::add);
+    PartitionMessages.commit(partition, "c", tool, results::add);
     delayed.remove().run();
     raft.commitAll();
     assertThat(results).hasSize(3).noneMatch(CommitResult::hasError);
@@ -277,8 +277,9 @@ class GroupOffsetManagerTest {
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.quorumContact = true;
     assertThat(read().getCommitted()).isTrue();
-    assertThat(groups().read("nobody", 0).getCommitted()).isFalse();
-    assertThat(groups().read("nobody", 0).hasError()).isFalse();
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "nobody", 0).getCommitted())
+        .isFalse();
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "nobody", 0).hasError()).isFalse();
     fixture.raft.stepDown(2, 0);
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
@@ -300,17 +301,26 @@ class GroupOffsetManagerTest {
     commit(at(5, 10).addProcessed(range(15, 17)));
     assertThat(read().getLagRecords()).isEqualTo(8);
     assertThat(read().getLagMillis()).isEqualTo(55_000);
-    assertThat(groups().read("billing", 100_000).getRetentionLeftMillis()).isEqualTo(45_000);
+    assertThat(
+            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
+                .getRetentionLeftMillis())
+        .isEqualTo(45_000);
     assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(45_000);
     assertThat(groups().retentionLeftMillis("billing", 50_000)).isZero();
     assertThat(groups().retentionLeftMillis("billing", 0)).isEqualTo(-1);
     assertThat(groups().retentionLeftMillis("nobody", 50_000)).isEqualTo(-1);
-    assertThat(groups().read("billing", 50_000).getRetentionLeftMillis()).isZero();
+    assertThat(
+            PartitionMessages.readOffsets(fixture.partition, "billing", 50_000)
+                .getRetentionLeftMillis())
+        .isZero();
     assertThat(read().getRetentionLeftMillis()).isEqualTo(-1);
     commit(at(5, 20));
     assertThat(read().getLagRecords()).isZero();
     assertThat(read().getLagMillis()).isZero();
-    assertThat(groups().read("billing", 100_000).getRetentionLeftMillis()).isEqualTo(-1);
+    assertThat(
+            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
+                .getRetentionLeftMillis())
+        .isEqualTo(-1);
     assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(-1);
   }
 
@@ -319,8 +329,8 @@ class GroupOffsetManagerTest {
     fixture.store(40);
     claim(5, "m");
     commit(at(5, 10).addProcessed(range(12, 15)).addProcessed(range(29, 33)));
-    fixture.partition.deleteRecords(
-        DeleteRecordsPartition.newBuilder().setBefore(30).build(), done -> {});
+    PartitionMessages.deleteRecords(
+        fixture.partition, DeleteRecordsPartition.newBuilder().setBefore(30).build(), done -> {});
     fixture.raft.commitAll();
     // 10, 11, and 15 to 28.
     assertThat(read().getRecordsLost()).isEqualTo(16);
@@ -405,12 +415,12 @@ class GroupOffsetManagerTest {
   @Test
   void groupsAreListedInPagesByName() {
     for (String group : List.of("c", "a", "d", "b")) {
-      groups()
-          .claim(
-              group,
-              "m",
-              ClaimPartition.newBuilder().setEpoch(1).build(),
-              new CompletableFuture<ClaimResult>()::complete);
+      PartitionMessages.claim(
+          fixture.partition,
+          group,
+          "m",
+          ClaimPartition.newBuilder().setEpoch(1).build(),
+          new CompletableFuture<ClaimResult>()::complete);
       fixture.clock.millis += 1_000;
       fixture.raft.commitAll();
     }

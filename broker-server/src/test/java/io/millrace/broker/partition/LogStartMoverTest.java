@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
@@ -10,7 +11,6 @@ import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
-import io.millrace.protocol.message.ListOffsetsResult;
 import io.millrace.protocol.message.OffsetKind;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -43,7 +43,8 @@ class LogStartMoverTest {
 
   private CompletableFuture<DeleteRecordsResult> delete(long before) {
     CompletableFuture<DeleteRecordsResult> result = new CompletableFuture<>();
-    fixture.partition.deleteRecords(
+    PartitionMessages.deleteRecords(
+        fixture.partition,
         DeleteRecordsPartition.newBuilder()
             .setTopicId(fixture.id.topicIdBytes())
             .setPartition(fixture.id.partition())
@@ -69,9 +70,12 @@ class LogStartMoverTest {
   }
 
   private long offset(OffsetKind kind) {
-    ListOffsetsResult result = fixture.list(kind, 0);
+    Partition.OffsetResult result =
+        kind == OffsetKind.OFFSET_EARLIEST
+            ? fixture.partition.earliestOffset()
+            : fixture.partition.latestOffset();
     assertThat(PartitionFixture.code(result)).isEqualTo(ErrorCode.NONE);
-    return result.getOffset();
+    return result.offset();
   }
 
   private ReadCheck.Failed readAt(long position) {
@@ -93,8 +97,8 @@ class LogStartMoverTest {
     assertThat(deletion.join().getLogStart()).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_EARLIEST)).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
-    assertThat(readAt(2).recordsLost()).isEqualTo(5);
-    assertThat(readAt(6).recordsLost()).isEqualTo(1);
+    assertThat(readAt(2).nextValidOffset()).isEqualTo(7);
+    assertThat(readAt(6).nextValidOffset()).isEqualTo(7);
     assertThat(fixture.partition.checkRead(7, 0)).isInstanceOf(ReadCheck.Ready.class);
     assertThat(fixture.counters.value(Counter.RECORDS_REMOVED)).isEqualTo(7);
   }

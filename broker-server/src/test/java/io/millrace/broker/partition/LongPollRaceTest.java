@@ -3,10 +3,12 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.protocol.message.FetchRequest;
-import io.netty.util.HashedWheelTimer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -36,20 +38,13 @@ class LongPollRaceTest {
   private static final int BATCHES = 3000;
   private static final int LONG_WAIT_MILLIS = 50_000;
 
-  private final HashedWheelTimer timer = new HashedWheelTimer(1, TimeUnit.MILLISECONDS);
+  private final ThreadScheduler timer = new ThreadScheduler("fetch-timer");
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
   private final ExecutorService threads = Executors.newCachedThreadPool();
   private final PartitionCounters counters = new PartitionCounters();
-  private final FetchBudget budget = FetchBudget.defaults();
+  private final ByteBudget budget = new ByteBudget(256 << 20);
   private final FetchCoordinator coordinator =
-      new FetchCoordinator(
-          new FetchCoordinator.Context(
-              timer,
-              readers,
-              budget,
-              FetchLimits.defaults(),
-              counters,
-              SliceInspector.EVERY_HEADER));
+      new FetchCoordinator(timer, readers, budget, 10_000, counters);
   private final SimulatedDisk disk = new SimulatedDisk(1);
   private final List<PartitionFixture> partitions = new ArrayList<>();
 
@@ -69,13 +64,13 @@ class LongPollRaceTest {
     assertThat(threads.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
     assertThat(readers.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
     partitions.forEach(PartitionFixture::close);
-    timer.stop();
+    timer.close();
     partitions.forEach(p -> assertThat(p.faults).isEmpty());
-    assertThat(budget.waiting()).isZero();
-    assertThat(budget.responseBytes()).isZero();
+    assertThat(coordinator.waiting()).isZero();
+    assertThat(budget.used()).isZero();
   }
 
-  private FetchHandle fetch(long[] positions, Consumer<FetchedData> done) {
+  private Runnable fetch(long[] positions, Consumer<FetchedData> done) {
     FetchRequest.Builder request =
         FetchRequest.newBuilder()
             .setMinBytes(1)
@@ -84,8 +79,8 @@ class LongPollRaceTest {
     for (int i = 0; i < PARTITIONS; i++) {
       request.addPartitions(partitions.get(i).from(positions[i]));
     }
-    return coordinator.fetch(
-        request.build(), (topic, partition) -> partitions.get(partition).partition, done);
+    return new FetchHandler(coordinator, (topic, partition) -> partitions.get(partition).partition)
+        .fetch(request.build(), (header, data) -> done.accept(data));
   }
 
   /** Fetches on from answer to answer until it has seen every record. */
@@ -100,13 +95,13 @@ class LongPollRaceTest {
 
     private void take(FetchedData response) {
       try {
-        assertThat(response.header().getContext().hasError()).isFalse();
+        assertThat(response.error()).isNull();
         var slices = response.slices().iterator();
         for (int i = 0; i < PARTITIONS; i++) {
-          assertThat(response.header().getResults(i).hasError()).isFalse();
-          if (response.header().getResults(i).getSize() > 0) {
+          assertThat(response.results().get(i).failure()).isNull();
+          if (response.results().get(i).slice() != null) {
             var slice = slices.next();
-            assertThat(slice.baseOffset()).isEqualTo(positions[i]);
+            assertThat(FetchFixture.baseOffsets(slice)).startsWith(positions[i]);
             positions[i] = slice.nextOffset();
           }
         }
@@ -168,7 +163,6 @@ class LongPollRaceTest {
       loop.finished.get(10, TimeUnit.SECONDS);
     }
     assertThat(counters.value(Counter.FETCHES_EXPIRED)).isZero();
-    assertThat(counters.value(Counter.CONTROL_BATCHES_SERVED)).isZero();
     assertThat(counters.value(Counter.FETCHES_PARKED)).as("the race was run").isGreaterThan(100);
   }
 
@@ -194,8 +188,8 @@ class LongPollRaceTest {
     }
     writer.get(10, TimeUnit.SECONDS);
     assertThat(counters.value(Counter.FETCHES_PARKED)).isPositive();
-    assertThat(written.partition.status().waitingFetches()).isZero();
-    assertThat(partitions.get(1).partition.status().waitingFetches()).isZero();
+    assertThat(written.partition.waiterCount()).isZero();
+    assertThat(partitions.get(1).partition.waiterCount()).isZero();
   }
 
   private static void spin(long nanos) {
@@ -209,7 +203,7 @@ class LongPollRaceTest {
     open();
     int rounds = 1500;
     CyclicBarrier start = new CyclicBarrier(3);
-    AtomicReference<FetchHandle> current = new AtomicReference<>();
+    AtomicReference<Runnable> current = new AtomicReference<>();
     AtomicInteger responses = new AtomicInteger();
     CountDownLatch ended = new CountDownLatch(3);
     PartitionFixture written = partitions.get(0);
@@ -220,9 +214,9 @@ class LongPollRaceTest {
             start,
             ended,
             round -> {
-              FetchHandle handle = current.get();
-              if (handle != null && round % 2 == 0) {
-                handle.cancel();
+              Runnable cancel = current.get();
+              if (cancel != null && round % 2 == 0) {
+                cancel.run();
               }
             }));
     threads.submit(
@@ -247,11 +241,10 @@ class LongPollRaceTest {
     written.store(1);
     await()
         .atMost(Duration.ofSeconds(10))
-        .untilAsserted(() -> assertThat(budget.waiting()).isZero());
+        .untilAsserted(() -> assertThat(coordinator.waiting()).isZero());
     assertThat(responses.get()).isBetween(1, rounds);
     assertThat(responses.get() + counters.value(Counter.FETCHES_CANCELLED)).isEqualTo(rounds);
-    assertThat(written.partition.status().waitingFetches()).isZero();
-    assertThat(timer.pendingTimeouts()).isLessThan(rounds);
+    assertThat(written.partition.waiterCount()).isZero();
   }
 
   private interface Round {

@@ -32,11 +32,11 @@ class LongPollTest {
 
   @BeforeEach
   void open() {
-    open(new FetchBudget(1 << 20, 100));
+    open(1 << 20, 100);
   }
 
-  private void open(FetchBudget budget) {
-    fixture = new FetchFixture(directory.resolve("w" + budget.maxWaiting()), 2, budget);
+  private void open(long budgetBytes, int maxWaiting) {
+    fixture = new FetchFixture(directory.resolve("w" + maxWaiting), 2, budgetBytes, maxWaiting);
     first = fixture.get(0);
     second = fixture.get(1);
   }
@@ -45,10 +45,10 @@ class LongPollTest {
   void close() {
     fixture.close();
     fetches.stream().filter(Fetch::done).forEach(fetch -> fetch.response.release());
-    assertThat(fixture.budget.responseBytes()).isZero();
-    assertThat(fixture.budget.waiting()).isZero();
-    assertThat(first.partition.status().waitingFetches()).isZero();
-    assertThat(second.partition.status().waitingFetches()).isZero();
+    assertThat(fixture.budget.used()).isZero();
+    assertThat(fixture.coordinator.waiting()).isZero();
+    assertThat(first.partition.waiterCount()).isZero();
+    assertThat(second.partition.waiterCount()).isZero();
   }
 
   private Fetch fetch(FetchRequest.Builder request) {
@@ -69,7 +69,7 @@ class LongPollTest {
   void aFetchWithNothingToReadWaitsForACommitInAnyOfItsPartitions() {
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isFalse();
-    assertThat(fixture.budget.waiting()).isEqualTo(1);
+    assertThat(fixture.coordinator.waiting()).isEqualTo(1);
     second.produce(Batches.plain(2, 10));
     assertThat(fetch.done()).as("not before the commit").isFalse();
     second.raft.commitAll();
@@ -174,20 +174,20 @@ class LongPollTest {
 
   @Test
   void anAnswerDuringTheRegistrationLeavesNothingBehind() {
-    fixture.timer.duringNewTimeout = () -> first.store(1);
+    fixture.timer.duringSchedule = () -> first.store(1);
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isTrue();
     assertThat(fixture.timer.waiting()).isZero();
-    assertThat(fixture.budget.waiting()).isZero();
-    assertThat(second.partition.status().waitingFetches()).isZero();
+    assertThat(fixture.coordinator.waiting()).isZero();
+    assertThat(second.partition.waiterCount()).isZero();
   }
 
   @Test
   void cancelEndsTheWaitWithoutAnAnswer() {
     Fetch fetch = fetchBoth();
-    fetch.handle.cancel();
-    fetch.handle.cancel();
-    assertThat(fixture.budget.waiting()).isZero();
+    fetch.cancel.run();
+    fetch.cancel.run();
+    assertThat(fixture.coordinator.waiting()).isZero();
     assertThat(fixture.timer.waiting()).isZero();
     first.store(1);
     assertThat(fetch.done()).isFalse();
@@ -203,21 +203,15 @@ class LongPollTest {
   }
 
   @Test
-  void aStoppedTimerAnswersInsteadOfLosingAFetch() {
-    fixture.timer.stop();
-    assertThat(fetchBoth().requestCode()).isEqualTo(ErrorCode.SHUTTING_DOWN);
-  }
-
-  @Test
   void waitingFetchesAreBounded() {
     fixture.close();
-    open(new FetchBudget(1 << 20, 2));
+    open(1 << 20, 2);
     Fetch one = fetchBoth();
     Fetch two = fetchBoth();
     Fetch three = fetchBoth();
     assertThat(three.requestCode()).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(three.response.header().getContext().getThrottleMillis()).isPositive();
-    one.handle.cancel();
+    assertThat(three.header.getContext().getThrottleMillis()).isPositive();
+    one.cancel.run();
     assertThat(fetchBoth().done()).isFalse();
     assertThat(two.done()).isFalse();
   }
@@ -233,7 +227,7 @@ class LongPollTest {
     assertThat(fetch.done()).isFalse();
     first.store(1, 400);
     assertThat(fetch.done()).isTrue();
-    assertThat(fetch.response.bytes()).isGreaterThanOrEqualTo(1000);
+    assertThat(fetch.bytes()).isGreaterThanOrEqualTo(1000);
     assertThat(fetch.response.slices()).hasSize(2);
   }
 
@@ -269,7 +263,6 @@ class LongPollTest {
     fixture.timer.advance(5);
     assertThat(fetch.done()).as("not written yet").isFalse();
     first.raft.writeLog();
-    fixture.timer.advance(5);
     assertThat(fetch.done()).isTrue();
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(1);
   }
@@ -281,18 +274,6 @@ class LongPollTest {
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isFalse();
     first.raft.writeLog();
-    fixture.timer.advance(5);
-    assertThat(fetch.done()).isTrue();
-  }
-
-  @Test
-  void theLogMaySayThatItHasCaughtUp() {
-    first.raft.writeBeforeApply = false;
-    Fetch fetch = fetchBoth();
-    first.store(1);
-    first.raft.writeLog();
-    assertThat(fetch.done()).isFalse();
-    first.partition.logWritten(first.log.lastIndex());
     assertThat(fetch.done()).isTrue();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
@@ -11,10 +12,6 @@ import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchPartition;
-import io.millrace.protocol.message.ListOffsetsPartition;
-import io.millrace.protocol.message.ListOffsetsResult;
-import io.millrace.protocol.message.OffsetKind;
-import io.millrace.protocol.message.ProduceResult;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -33,7 +30,7 @@ final class PartitionFixture implements AutoCloseable {
   final FakeRaft raft = new FakeRaft();
   final PartitionCounters counters = new PartitionCounters();
   final List<String> faults = new ArrayList<>();
-  final AppendBudget budget = new AppendBudget(1 << 28);
+  final ByteBudget budget = new ByteBudget(1 << 28);
   final PartitionId id;
   final PartitionLog log;
   final Partition partition;
@@ -72,33 +69,27 @@ final class PartitionFixture implements AutoCloseable {
   Partition newPartition() {
     return new Partition(
         id,
-        new PartitionSettings(
-            1 << 20,
-            io.millrace.protocol.message.FsyncPolicy.FSYNC_ALWAYS,
-            1 << 28,
-            100_000,
-            3_600_000,
-            1000),
-        new PartitionEnvironment(clock.cluster, budget, counters, faults::add),
+        new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 1000, 0),
+        TestEnvironments.of(clock.cluster, budget, counters, faults::add),
         raft,
         log);
   }
 
-  CompletableFuture<ProduceResult> produce(ByteBuffer batch) {
-    CompletableFuture<ProduceResult> result = new CompletableFuture<>();
-    partition.produce(Batches.request(id, batch).build(), batch, result::complete);
+  CompletableFuture<AppendResult> produce(ByteBuffer batch) {
+    CompletableFuture<AppendResult> result = new CompletableFuture<>();
+    partition.append(batch, 0, false, result::complete);
     return result;
   }
 
-  CompletableFuture<ProduceResult> produce(BatchId batch) {
+  CompletableFuture<AppendResult> produce(BatchId batch) {
     return produce(Batches.of(batch, 20));
   }
 
   /** Appends and commits one batch of a producer without an id; returns its base offset. */
   long store(int records, int valueBytes) {
-    CompletableFuture<ProduceResult> result = produce(Batches.plain(records, valueBytes));
+    CompletableFuture<AppendResult> result = produce(Batches.plain(records, valueBytes));
     raft.commitAll();
-    return result.join().getBaseOffset();
+    return result.join().baseOffset();
   }
 
   long store(int records) {
@@ -112,18 +103,8 @@ final class PartitionFixture implements AutoCloseable {
         .setPosition(position);
   }
 
-  ListOffsetsResult list(OffsetKind kind, long timestamp) {
-    return partition.listOffsets(
-        ListOffsetsPartition.newBuilder()
-            .setTopicId(id.topicIdBytes())
-            .setPartition(id.partition())
-            .setKind(kind)
-            .setTimestamp(timestamp)
-            .build());
-  }
-
-  static ErrorCode code(ListOffsetsResult result) {
-    return result.hasError() ? ErrorCode.of(result.getError().getCode()) : ErrorCode.NONE;
+  static ErrorCode code(Partition.OffsetResult result) {
+    return result.error() == null ? ErrorCode.NONE : result.error().code();
   }
 
   @Override

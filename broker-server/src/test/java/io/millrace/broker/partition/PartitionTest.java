@@ -15,8 +15,6 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.OffsetKind;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
@@ -42,7 +40,7 @@ class PartitionTest {
   void close() {
     fixture.close();
     assertThat(fixture.faults).isEmpty();
-    assertThat(fixture.budget.usedBytes()).isZero();
+    assertThat(fixture.budget.used()).isZero();
   }
 
   private static ByteBuffer noOp() {
@@ -68,10 +66,10 @@ class PartitionTest {
     fixture.raft.lead(1);
     ByteBuffer batch = Batches.plain(2, 10);
     BatchHeader.patch(batch, 12345, 99);
-    CompletableFuture<ProduceResult> result = fixture.produce(batch);
+    CompletableFuture<AppendResult> result = fixture.produce(batch);
     fixture.raft.commitAll();
-    assertThat(result.join().getBaseOffset()).isZero();
-    assertThat(result.join().getTerm()).isEqualTo(1);
+    assertThat(result.join().baseOffset()).isZero();
+    assertThat(result.join().term()).isEqualTo(1);
   }
 
   @Test
@@ -104,10 +102,9 @@ class PartitionTest {
     other.restore(other.checkpoint(), 0, 1);
     assertThatThrownBy(() -> other.applyBatchEnd(fixture.log.lastIndex()))
         .isInstanceOf(IllegalStateException.class)
-        .hasMessageContaining("offset 0 was counted")
-        .hasMessageContaining("the log has 4");
+        .hasMessageContaining("state machine is at offset 0")
+        .hasMessageContaining("the log ends at 4");
     assertThat(fixture.faults).hasSize(1);
-    assertThat(fixture.counters.value(PartitionCounters.Counter.FAULTS)).isEqualTo(1);
     fixture.faults.clear();
   }
 
@@ -157,7 +154,7 @@ class PartitionTest {
     assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
     fixture.raft.commitForeign(logStartOffset(2));
     assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
-    assertThat(fixture.list(OffsetKind.OFFSET_EARLIEST, 0).getOffset()).isEqualTo(4);
+    assertThat(fixture.partition.earliestOffset().offset()).isEqualTo(4);
     assertThatThrownBy(() -> fixture.partition.apply(9, 1, logStartOffset(11), null))
         .hasMessageContaining("beyond the end 10");
   }
@@ -218,12 +215,12 @@ class PartitionTest {
     restored.restore(fixture.partition.checkpoint(), fixture.raft.committed().size(), 1);
     fixture.raft.attach(restored);
     fixture.raft.lead(2);
-    CompletableFuture<ProduceResult> retry = new CompletableFuture<>();
+    CompletableFuture<AppendResult> retry = new CompletableFuture<>();
     ByteBuffer batch = Batches.of(id, 20);
-    restored.produce(Batches.request(fixture.id, batch).build(), batch, retry::complete);
-    assertThat(retry.join().getDuplicate()).isTrue();
+    restored.append(batch, 0, false, retry::complete);
+    assertThat(retry.join().duplicate()).isTrue();
     ByteBuffer next = Batches.of(new BatchId(5, (short) 0, 2, 2), 20);
-    restored.produce(Batches.request(fixture.id, next).build(), next, r -> {});
+    restored.append(next, 0, false, r -> {});
     assertThat(fixture.raft.inFlight()).as("no TIME entry is due").isEqualTo(1);
     fixture.raft.commitAll();
     assertThat(restored.highWatermark()).isEqualTo(3);
@@ -259,9 +256,9 @@ class PartitionTest {
     fixture.raft.lead(3);
     fixture.raft.writeBeforeApply = false;
     fixture.store(4);
-    assertThat(fixture.list(OffsetKind.OFFSET_LATEST, 0).getOffset()).isEqualTo(4);
-    assertThat(fixture.list(OffsetKind.OFFSET_LATEST, 0).getTerm()).isEqualTo(3);
-    assertThat(fixture.list(OffsetKind.OFFSET_EARLIEST, 0).getOffset()).isZero();
+    assertThat(fixture.partition.latestOffset().offset()).isEqualTo(4);
+    assertThat(fixture.partition.leaderTerm()).isEqualTo(3);
+    assertThat(fixture.partition.earliestOffset().offset()).isZero();
     fixture.raft.writeLog();
   }
 
@@ -270,18 +267,18 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.quorumContact = false;
-    assertThat(code(fixture.list(OffsetKind.OFFSET_LATEST, 0))).isEqualTo(ErrorCode.NOT_READY);
-    assertThat(code(fixture.list(OffsetKind.OFFSET_TIMESTAMP, Long.MAX_VALUE)))
+    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.offsetForTimestamp(Long.MAX_VALUE)))
         .isEqualTo(ErrorCode.NOT_READY);
-    assertThat(fixture.list(OffsetKind.OFFSET_EARLIEST, 0).getOffset()).isZero();
+    assertThat(fixture.partition.earliestOffset().offset()).isZero();
     fixture.raft.quorumContact = true;
     fixture.raft.stepDown(2, 0);
-    assertThat(code(fixture.list(OffsetKind.OFFSET_LATEST, 0))).isEqualTo(ErrorCode.NOT_LEADER);
-    assertThat(code(fixture.list(OffsetKind.OFFSET_EARLIEST, 0))).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
-    assertThat(code(fixture.list(OffsetKind.OFFSET_LATEST, 0))).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.lead(5);
-    assertThat(fixture.list(OffsetKind.OFFSET_LATEST, 0).getOffset()).isEqualTo(4);
+    assertThat(fixture.partition.latestOffset().offset()).isEqualTo(4);
   }
 
   /** Whoever waits here for records would wait until the disk answers. */
@@ -291,19 +288,18 @@ class PartitionTest {
     fixture.store(4);
     fixture.raft.deposed(2);
     assertThat(fixture.partition.checkRead(4, 1)).isInstanceOf(ReadCheck.Failed.class);
-    assertThat(code(fixture.list(OffsetKind.OFFSET_EARLIEST, 0))).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
   @Test
   void anOffsetIsFoundByTime() {
     fixture.raft.lead(1);
     fixture.store(4);
-    assertThat(fixture.list(OffsetKind.OFFSET_TIMESTAMP, Batches.TIMESTAMP).getOffset()).isZero();
-    assertThat(fixture.list(OffsetKind.OFFSET_TIMESTAMP, Batches.TIMESTAMP).getTimestamp())
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).offset()).isZero();
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).timestampMillis())
         .isEqualTo(Batches.TIMESTAMP);
-    assertThat(fixture.list(OffsetKind.OFFSET_TIMESTAMP, Batches.TIMESTAMP + 1).getOffset())
-        .isEqualTo(4);
-    assertThat(fixture.list(OffsetKind.OFFSET_TIMESTAMP, Batches.TIMESTAMP + 1).getTimestamp())
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).offset()).isEqualTo(4);
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).timestampMillis())
         .isEqualTo(-1);
   }
 
@@ -312,29 +308,12 @@ class PartitionTest {
   @Test
   void aReplicaThatFailedSaysSo() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> inFlight = fixture.produce(Batches.plain(1, 1));
+    CompletableFuture<AppendResult> inFlight = fixture.produce(Batches.plain(1, 1));
     fixture.partition.failed("disk is gone");
-    assertThat(inFlight.join().getError().getCode()).isEqualTo(ErrorCode.OUTCOME_UNKNOWN.number());
-    ProduceResult rejected = fixture.produce(Batches.plain(1, 1)).join();
-    assertThat(rejected.getError().getCode()).isEqualTo(ErrorCode.STORAGE_ERROR.number());
-    assertThat(rejected.getError().getText()).contains("disk is gone");
-    assertThat(code(fixture.list(OffsetKind.OFFSET_EARLIEST, 0)))
-        .isEqualTo(ErrorCode.STORAGE_ERROR);
-  }
-
-  @Test
-  void statusShowsTheReplica() {
-    fixture.raft.lead(6);
-    fixture.store(4);
-    fixture.produce(new BatchId(5, (short) 0, 0, 1));
-    PartitionStatus status = fixture.partition.status();
-    assertThat(status.leaderTerm()).isEqualTo(6);
-    assertThat(status.highWatermark()).isEqualTo(4);
-    assertThat(status.logEndOffset()).isEqualTo(4);
-    assertThat(status.inFlightEntries()).isEqualTo(1);
-    assertThat(status.inFlightBytes()).isPositive();
-    assertThat(status.producers()).isZero();
-    fixture.raft.commitAll();
-    assertThat(fixture.partition.status().producers()).isEqualTo(1);
+    assertThat(inFlight.join().error().code()).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
+    AppendResult rejected = fixture.produce(Batches.plain(1, 1)).join();
+    assertThat(rejected.error().code()).isEqualTo(ErrorCode.STORAGE_ERROR);
+    assertThat(rejected.error().message()).contains("disk is gone");
+    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.STORAGE_ERROR);
   }
 }

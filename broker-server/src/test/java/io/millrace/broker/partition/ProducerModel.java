@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Sequences;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -45,7 +44,7 @@ final class ProducerModel {
     boolean maybeStored;
 
     long offset = -1;
-    CompletableFuture<ProduceResult> response;
+    CompletableFuture<AppendResult> response;
 
     Sent(BatchId id) {
       this.id = id;
@@ -113,9 +112,8 @@ final class ProducerModel {
     next.response = lostOnTheWay ? new CompletableFuture<>() : attempt(next.bytes, next.resume);
   }
 
-  private CompletableFuture<ProduceResult> attempt(ByteBuffer bytes, boolean resume) {
-    return fixture.send(
-        Batches.request(SequencerFixture.ID, bytes).setResume(resume), bytes.duplicate());
+  private CompletableFuture<AppendResult> attempt(ByteBuffer bytes, boolean resume) {
+    return fixture.send(bytes.duplicate(), 0, resume);
   }
 
   /** The client reads the answer of one batch in flight, or gives up waiting for it. */
@@ -133,13 +131,13 @@ final class ProducerModel {
     }
   }
 
-  private void read(Sent sent, ProduceResult result) {
-    if (!result.hasError()) {
+  private void read(Sent sent, AppendResult result) {
+    if (result.error() == null) {
       sent.stage = Stage.STORED;
-      sent.offset = result.getBaseOffset();
+      sent.offset = result.baseOffset();
       return;
     }
-    ErrorCode code = ErrorCode.of(result.getError().getCode());
+    ErrorCode code = result.error().code();
     switch (code) {
       case THROTTLED, NOT_READY, NOT_LEADER, OUT_OF_ORDER_SEQUENCE -> sent.stage = Stage.RETRY;
       case OUTCOME_UNKNOWN -> {

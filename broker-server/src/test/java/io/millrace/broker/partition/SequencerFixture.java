@@ -1,6 +1,8 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.state.BatchId;
+import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.Sequences;
@@ -8,9 +10,6 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.FsyncPolicy;
-import io.millrace.protocol.message.ProduceBatch;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,16 +22,16 @@ final class SequencerFixture {
   static final PartitionId ID = new PartitionId(new UUID(1, 2), 3, "orders");
 
   static final PartitionSettings SETTINGS =
-      new PartitionSettings(1024 * 1024, FsyncPolicy.FSYNC_ALWAYS, 4096, 16, 3_600_000, 1000);
+      new PartitionSettings(1024 * 1024, 4096, 16, 3_600_000, 1000, 0);
 
   final TestClock clock = new TestClock();
   final FakeRaft raft = new FakeRaft();
-  final AppendBudget budget;
+  final ByteBudget budget;
   final PartitionCounters counters = new PartitionCounters();
   final List<String> faults = new ArrayList<>();
   final PartitionState<Proposal.OfRecords> state;
   volatile long heldBytes;
-  final PartitionSizeLimit limit = new PartitionSizeLimit(ID, 0, () -> heldBytes);
+
   final Sequencer sequencer;
 
   SequencerFixture() {
@@ -40,16 +39,18 @@ final class SequencerFixture {
   }
 
   SequencerFixture(PartitionSettings settings, long budgetBytes) {
-    budget = new AppendBudget(budgetBytes);
-    state = new PartitionState<>(new ProducerTable<>(settings.maxProducers()));
+    budget = new ByteBudget(budgetBytes);
+    state =
+        new PartitionState<>(
+            new ProducerTable<>(settings.maxProducers()), new ConsumerGroupTable(bytes -> {}));
     sequencer =
         new Sequencer(
             ID,
             settings,
-            new PartitionEnvironment(clock.cluster, budget, counters, faults::add),
+            TestEnvironments.of(clock.cluster, budget, counters, faults::add),
             raft,
             state.producers(),
-            limit);
+            () -> heldBytes);
     raft.attach(new CountingMachine(state, sequencer));
   }
 
@@ -58,15 +59,16 @@ final class SequencerFixture {
         producer, (short) 0, firstSequence, Sequences.plus(firstSequence, records - 1));
   }
 
-  CompletableFuture<ProduceResult> send(ByteBuffer batch) {
-    return send(Batches.request(ID, batch), batch);
+  CompletableFuture<AppendResult> send(ByteBuffer batch) {
+    return send(batch, 0, false);
   }
 
-  CompletableFuture<ProduceResult> send(ProduceBatch.Builder request, ByteBuffer batch) {
-    CompletableFuture<ProduceResult> result = new CompletableFuture<>();
-    sequencer.produce(
-        request.build(),
+  CompletableFuture<AppendResult> send(ByteBuffer batch, long expectedTerm, boolean resume) {
+    CompletableFuture<AppendResult> result = new CompletableFuture<>();
+    sequencer.append(
         batch,
+        expectedTerm,
+        resume,
         r -> {
           if (!result.complete(r)) {
             throw new AssertionError("answered twice: " + r);
@@ -75,21 +77,21 @@ final class SequencerFixture {
     return result;
   }
 
-  CompletableFuture<ProduceResult> send(BatchId id) {
+  CompletableFuture<AppendResult> send(BatchId id) {
     return send(Batches.of(id, 10));
   }
 
-  CompletableFuture<ProduceResult> resume(BatchId id) {
+  CompletableFuture<AppendResult> resume(BatchId id) {
     ByteBuffer batch = Batches.of(id, 10);
-    return send(Batches.request(ID, batch).setResume(true), batch);
+    return send(batch, 0, true);
   }
 
-  static ErrorCode code(CompletableFuture<ProduceResult> result) {
+  static ErrorCode code(CompletableFuture<AppendResult> result) {
     if (!result.isDone()) {
       throw new AssertionError("not answered yet");
     }
-    ProduceResult done = result.join();
-    return done.hasError() ? ErrorCode.of(done.getError().getCode()) : ErrorCode.NONE;
+    AppendResult done = result.join();
+    return done.error() != null ? done.error().code() : ErrorCode.NONE;
   }
 
   /** Identities of the record batches in the log, in order. */

@@ -43,7 +43,7 @@ class SequencerProperties {
   private static final class Run {
 
     private final SequencerFixture fixture = new SequencerFixture();
-    private final long otherBytes = fixture.budget.limitBytes();
+    private final long otherBytes = fixture.budget.limit();
     private final ProducerModel[] producers = new ProducerModel[2];
     private boolean full;
     private boolean transferring;
@@ -63,8 +63,8 @@ class SequencerProperties {
         producer.check();
       }
       assertThat(fixture.faults).isEmpty();
-      fixture.sequencer.stop(ErrorCode.SHUTTING_DOWN.toInfo("end"));
-      assertThat(fixture.budget.usedBytes()).isZero();
+      fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "end"));
+      assertThat(fixture.budget.used()).isZero();
     }
 
     private void step(int step, ProducerModel producer) {
@@ -124,7 +124,7 @@ class SequencerProperties {
     }
 
     private void fill(boolean fill) {
-      if (fill && !full && fixture.budget.usedBytes() == 0) {
+      if (fill && !full && fixture.budget.used() == 0) {
         full = fixture.budget.tryAcquire(otherBytes);
       } else if (!fill && full) {
         fixture.budget.release(otherBytes);

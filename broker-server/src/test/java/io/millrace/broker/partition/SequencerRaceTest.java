@@ -2,15 +2,15 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.state.BatchId;
+import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.FsyncPolicy;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -113,24 +113,24 @@ class SequencerRaceTest {
   }
 
   private final EagerRaft raft = new EagerRaft();
-  private final AppendBudget budget = new AppendBudget(10_000);
+  private final ByteBudget budget = new ByteBudget(10_000);
   private final List<String> faults = new ArrayList<>();
   private final PartitionState<Proposal.OfRecords> state =
-      new PartitionState<>(new ProducerTable<>(100));
+      new PartitionState<>(new ProducerTable<>(100), new ConsumerGroupTable(bytes -> {}));
   private final Sequencer sequencer =
       new Sequencer(
           SequencerFixture.ID,
-          new PartitionSettings(1 << 20, FsyncPolicy.FSYNC_OS, 2_000, 16, 1_000_000, 100),
-          new PartitionEnvironment(
+          new PartitionSettings(1 << 20, 2_000, 16, 1_000_000, 100, 0),
+          TestEnvironments.of(
               new TestClock().cluster, budget, new PartitionCounters(), faults::add),
           raft,
           state.producers(),
-          new PartitionSizeLimit(SequencerFixture.ID, 0, () -> 0));
+          () -> 0);
 
   /** Sends all its batches, again and in order whenever one is refused; returns their offsets. */
   private List<Long> produce(long producer) throws Exception {
     List<Long> offsets = new ArrayList<>();
-    List<CompletableFuture<ProduceResult>> flying = new ArrayList<>();
+    List<CompletableFuture<AppendResult>> flying = new ArrayList<>();
     int acknowledged = 0;
     int next = 0;
     while (acknowledged < BATCHES) {
@@ -138,15 +138,15 @@ class SequencerRaceTest {
         flying.add(send(new BatchId(producer, (short) 0, next, next)));
         next++;
       }
-      ProduceResult result = flying.remove(0).get(10, TimeUnit.SECONDS);
-      if (!result.hasError()) {
-        offsets.add(result.getBaseOffset());
+      AppendResult result = flying.remove(0).get(10, TimeUnit.SECONDS);
+      if (result.error() == null) {
+        offsets.add(result.baseOffset());
         acknowledged++;
         continue;
       }
-      ErrorCode code = ErrorCode.of(result.getError().getCode());
+      ErrorCode code = result.error().code();
       assertThat(code).isIn(ErrorCode.THROTTLED, ErrorCode.OUT_OF_ORDER_SEQUENCE);
-      for (CompletableFuture<ProduceResult> other : flying) {
+      for (CompletableFuture<AppendResult> other : flying) {
         other.get(10, TimeUnit.SECONDS); // behind the closed lane: refused as well
       }
       flying.clear();
@@ -156,10 +156,10 @@ class SequencerRaceTest {
     return offsets;
   }
 
-  private CompletableFuture<ProduceResult> send(BatchId id) {
+  private CompletableFuture<AppendResult> send(BatchId id) {
     ByteBuffer batch = Batches.of(id, 100);
-    CompletableFuture<ProduceResult> result = new CompletableFuture<>();
-    sequencer.produce(Batches.request(SequencerFixture.ID, batch).build(), batch, result::complete);
+    CompletableFuture<AppendResult> result = new CompletableFuture<>();
+    sequencer.append(batch, 0, false, result::complete);
     return result;
   }
 
@@ -184,7 +184,7 @@ class SequencerRaceTest {
       raft.stopped = true;
       fsm.get(10, TimeUnit.SECONDS);
       assertThat(state.nextOffset()).isEqualTo((long) PRODUCERS * BATCHES);
-      assertThat(budget.usedBytes()).isZero();
+      assertThat(budget.used()).isZero();
       assertThat(sequencer.inFlightEntries()).isZero();
       assertThat(faults).isEmpty();
     } finally {

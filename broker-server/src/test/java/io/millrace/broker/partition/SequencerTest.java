@@ -1,6 +1,5 @@
 package io.millrace.broker.partition;
 
-import static io.millrace.broker.partition.SequencerFixture.ID;
 import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -12,13 +11,9 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.FsyncPolicy;
-import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -33,13 +28,13 @@ class SequencerTest {
 
   @AfterEach
   void nothingLeaks() {
-    fixture.sequencer.stop(ErrorCode.SHUTTING_DOWN.toInfo("test ends"));
-    assertThat(fixture.budget.usedBytes()).isZero();
-    assertThat(fixture.sequencer.inFlightBytes()).isZero();
+    fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "test ends"));
+    assertThat(fixture.budget.used()).isZero();
+    assertThat(fixture.sequencer.inFlightEntries()).isZero();
     assertThat(fixture.faults).isEmpty();
   }
 
-  private CompletableFuture<ProduceResult> send(BatchId id) {
+  private CompletableFuture<AppendResult> send(BatchId id) {
     return fixture.send(id);
   }
 
@@ -48,20 +43,14 @@ class SequencerTest {
   @Test
   void aReceiptNamesOffsetTermAndPolicyAndComesWhenTheEntryIsApplied() {
     fixture.raft.lead(5);
-    CompletableFuture<ProduceResult> first = send(batch(PRODUCER, 0, 3));
-    CompletableFuture<ProduceResult> second = fixture.send(Batches.plain(2, 10));
+    CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 3));
+    CompletableFuture<AppendResult> second = fixture.send(Batches.plain(2, 10));
     assertThat(first).isNotDone();
     fixture.raft.commit(2); // TIME and the first batch
     assertThat(second).isNotDone();
     fixture.raft.commitAll();
-    assertThat(first.join())
-        .isEqualTo(
-            ProduceResult.newBuilder()
-                .setBaseOffset(0)
-                .setTerm(5)
-                .setFsync(FsyncPolicy.FSYNC_ALWAYS)
-                .build());
-    assertThat(second.join().getBaseOffset()).isEqualTo(3);
+    assertThat(first.join()).isEqualTo(AppendResult.ack(0, 5, false));
+    assertThat(second.join().baseOffset()).isEqualTo(3);
     assertThat(fixture.counters.value(Counter.BATCHES_ACKNOWLEDGED)).isEqualTo(2);
   }
 
@@ -70,7 +59,7 @@ class SequencerTest {
     fixture.raft.lead(1);
     List<Long> offsets = new ArrayList<>();
     for (int i = 0; i < 5; i++) {
-      send(batch(PRODUCER, i * 2, 2)).thenAccept(r -> offsets.add(r.getBaseOffset()));
+      send(batch(PRODUCER, i * 2, 2)).thenAccept(r -> offsets.add(r.baseOffset()));
     }
     fixture.raft.commitAll();
     assertThat(offsets).containsExactly(0L, 2L, 4L, 6L, 8L);
@@ -83,10 +72,10 @@ class SequencerTest {
     fixture.raft.commitAll();
     fixture.raft.stepDown(2, 0);
     fixture.raft.lead(4);
-    CompletableFuture<ProduceResult> retry = send(batch(PRODUCER, 0, 2));
-    assertThat(retry.join().getBaseOffset()).isZero();
-    assertThat(retry.join().getTerm()).isEqualTo(1);
-    assertThat(retry.join().getDuplicate()).isTrue();
+    CompletableFuture<AppendResult> retry = send(batch(PRODUCER, 0, 2));
+    assertThat(retry.join().baseOffset()).isZero();
+    assertThat(retry.join().term()).isEqualTo(1);
+    assertThat(retry.join().duplicate()).isTrue();
     assertThat(fixture.stored()).hasSize(1);
     assertThat(fixture.counters.value(Counter.DUPLICATES_ACKNOWLEDGED)).isEqualTo(1);
   }
@@ -94,13 +83,13 @@ class SequencerTest {
   @Test
   void aRetryOfABatchInFlightGetsTheSameOutcome() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> first = send(batch(PRODUCER, 0, 2));
-    CompletableFuture<ProduceResult> retry = send(batch(PRODUCER, 0, 2));
+    CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 2));
+    CompletableFuture<AppendResult> retry = send(batch(PRODUCER, 0, 2));
     assertThat(retry).isNotDone();
     fixture.raft.commitAll();
-    assertThat(first.join().getDuplicate()).isFalse();
-    assertThat(retry.join().getDuplicate()).isTrue();
-    assertThat(retry.join().getBaseOffset()).isZero();
+    assertThat(first.join().duplicate()).isFalse();
+    assertThat(retry.join().duplicate()).isTrue();
+    assertThat(retry.join().baseOffset()).isZero();
     assertThat(fixture.stored()).hasSize(1);
   }
 
@@ -108,7 +97,7 @@ class SequencerTest {
   void parkedRetriesAreBounded() {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 2));
-    List<CompletableFuture<ProduceResult>> retries = new ArrayList<>();
+    List<CompletableFuture<AppendResult>> retries = new ArrayList<>();
     for (int i = 0; i <= Proposal.OfRecords.MAX_PARKED; i++) {
       retries.add(send(batch(PRODUCER, 0, 2)));
     }
@@ -123,15 +112,16 @@ class SequencerTest {
   void aReceiverThatThrowsHurtsNobody() {
     fixture.raft.lead(1);
     ByteBuffer bad = Batches.of(batch(PRODUCER, 0, 2), 10);
-    fixture.sequencer.produce(
-        Batches.request(ID, bad).build(),
+    fixture.sequencer.append(
         bad,
+        0,
+        false,
         r -> {
           throw new IllegalStateException("thrown by the test's receiver");
         });
-    CompletableFuture<ProduceResult> next = send(batch(PRODUCER, 2, 2));
+    CompletableFuture<AppendResult> next = send(batch(PRODUCER, 2, 2));
     fixture.raft.commitAll();
-    assertThat(next.join().getBaseOffset()).isEqualTo(2);
+    assertThat(next.join().baseOffset()).isEqualTo(2);
   }
 
   // ---------------------------------------------------------------------------------- checks
@@ -139,27 +129,14 @@ class SequencerTest {
   @Test
   void aRecordOfExactlyTheLargestSizeIsTaken() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> sent = fixture.send(Batches.plain(1, 1024 * 1024));
+    CompletableFuture<AppendResult> sent = fixture.send(Batches.plain(1, 1024 * 1024));
     fixture.raft.commitAll();
     assertThat(code(sent)).isEqualTo(ErrorCode.NONE);
   }
 
   @Test
-  void whatIsNotABatchForThisPartitionIsRefusedAndNothingIsProposed() {
+  void rejectsInvalidBatches() {
     fixture.raft.lead(1);
-    ByteBuffer batch = Batches.of(batch(PRODUCER, 0, 2), 10);
-    assertThat(code(fixture.send(Batches.request(ID, batch).setPartition(4), batch)))
-        .isEqualTo(ErrorCode.UNKNOWN_PARTITION);
-    assertThat(
-            code(
-                fixture.send(
-                    Batches.request(ID, batch).setTopicId(PartitionId.toBytes(new UUID(9, 9))),
-                    batch)))
-        .isEqualTo(ErrorCode.UNKNOWN_PARTITION);
-    assertThat(code(fixture.send(Batches.request(ID, batch).setSize(5), batch)))
-        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
-    assertThat(code(fixture.send(Batches.request(ID, batch).setCrc(5), batch)))
-        .isEqualTo(ErrorCode.CORRUPT_BATCH);
     ByteBuffer flipped = Batches.of(batch(PRODUCER, 0, 2), 10);
     flipped.put(70, (byte) (flipped.get(70) ^ 1));
     assertThat(code(fixture.send(flipped))).isEqualTo(ErrorCode.CORRUPT_BATCH);
@@ -171,7 +148,7 @@ class SequencerTest {
     assertThat(code(fixture.send(Batches.plain(1, 1024 * 1024 + 128))))
         .isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(fixture.raft.proposals()).isZero();
-    assertThat(fixture.counters.producesRejected(ErrorCode.CORRUPT_BATCH)).isEqualTo(2);
+    assertThat(fixture.counters.producesRejected(ErrorCode.CORRUPT_BATCH)).isEqualTo(1);
   }
 
   // ------------------------------------------------------------------------------ leadership
@@ -180,10 +157,10 @@ class SequencerTest {
   void aFollowerNamesTheLeaderAndAnElectedLeaderWaitsForItsStart() {
     fixture.raft.lead(1);
     fixture.raft.stepDown(3, 0);
-    CompletableFuture<ProduceResult> atFollower = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> atFollower = send(batch(PRODUCER, 0, 1));
     assertThat(code(atFollower)).isEqualTo(ErrorCode.NOT_LEADER);
-    assertThat(atFollower.join().getError().getLeader().getBrokerId()).isEqualTo(3);
-    assertThat(atFollower.join().getError().getLeader().getTerm()).isEqualTo(2);
+    assertThat(atFollower.join().error().leaderId()).isEqualTo(3);
+    assertThat(atFollower.join().error().leaderTerm()).isEqualTo(2);
     fixture.raft.elect(4);
     assertThat(code(send(batch(PRODUCER, 0, 1)))).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.lead(4);
@@ -194,27 +171,26 @@ class SequencerTest {
   void aRequestOfAnotherTermIsRefusedAndClosesTheLane() {
     fixture.raft.lead(5);
     ByteBuffer batch = Batches.of(batch(PRODUCER, 0, 1), 10);
-    assertThat(code(fixture.send(Batches.request(ID, batch).setExpectedTerm(4), batch)))
-        .isEqualTo(ErrorCode.STALE_TERM);
+    assertThat(code(fixture.send(batch, 4, false))).isEqualTo(ErrorCode.STALE_TERM);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
-    assertThat(fixture.send(Batches.request(ID, batch).setExpectedTerm(5), batch)).isNotDone();
+    assertThat(fixture.send(batch, 5, false)).isNotDone();
   }
 
   @Test
   void aStepDownMakesTheOutcomeUnknownAndTheRetryFindsIt() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> survives = send(batch(PRODUCER, 0, 1));
-    CompletableFuture<ProduceResult> isLost = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> survives = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> isLost = send(batch(PRODUCER, 1, 1));
     fixture.raft.stepDown(2, 2); // TIME and the first
     assertThat(code(survives)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(isLost)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(ErrorCode.OUTCOME_UNKNOWN.outcome()).isEqualTo(Outcome.UNKNOWN);
     fixture.raft.lead(3);
-    assertThat(send(batch(PRODUCER, 0, 1)).join().getDuplicate()).isTrue();
-    CompletableFuture<ProduceResult> again = send(batch(PRODUCER, 1, 1));
+    assertThat(send(batch(PRODUCER, 0, 1)).join().duplicate()).isTrue();
+    CompletableFuture<AppendResult> again = send(batch(PRODUCER, 1, 1));
     fixture.raft.commitAll();
-    assertThat(again.join().getBaseOffset()).isEqualTo(1);
-    assertThat(again.join().getDuplicate()).isFalse();
+    assertThat(again.join().baseOffset()).isEqualTo(1);
+    assertThat(again.join().duplicate()).isFalse();
     assertThat(fixture.counters.value(Counter.OUTCOMES_UNKNOWN)).isEqualTo(2);
   }
 
@@ -224,7 +200,7 @@ class SequencerTest {
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
     fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
-    CompletableFuture<ProduceResult> rejected = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> rejected = send(batch(PRODUCER, 1, 1));
     assertThat(code(rejected)).isEqualTo(ErrorCode.NOT_READY);
     assertThat(ErrorCode.NOT_READY.outcome()).isEqualTo(Outcome.NOT_DONE);
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
@@ -240,11 +216,11 @@ class SequencerTest {
     BatchId id = batch(PRODUCER, 0, 1);
     assertThat(code(send(id))).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
-    CompletableFuture<ProduceResult> retry = send(id);
+    CompletableFuture<AppendResult> retry = send(id);
     assertThat(retry).isNotDone();
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     fixture.raft.commitForeign(Batches.of(id, 10));
-    assertThat(retry.join().getDuplicate()).isTrue();
+    assertThat(retry.join().duplicate()).isTrue();
     assertThat(send(batch(PRODUCER, 1, 1))).isNotDone();
   }
 
@@ -254,7 +230,7 @@ class SequencerTest {
     fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
     fixture.raft.rejectionIsCertain = false;
     send(batch(PRODUCER, 0, 1));
-    CompletableFuture<ProduceResult> retry = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> retry = send(batch(PRODUCER, 0, 1));
     assertThat(retry).isNotDone();
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
     fixture.raft.stepDown(2, 0);
@@ -267,17 +243,17 @@ class SequencerTest {
   void aFailureThatComesLateOrTwiceChangesNothing() {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.REJECT_LATER;
-    CompletableFuture<ProduceResult> result = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> result = send(batch(PRODUCER, 0, 1));
     assertThat(result).isNotDone();
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
     fixture.raft.stepDown(2, 0);
     fixture.raft.lead(3); // the new term answers what raft has not
     assertThat(code(result)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
-    CompletableFuture<ProduceResult> again = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> again = send(batch(PRODUCER, 0, 1));
     fixture.raft.tellRejected();
     assertThat(again).isNotDone();
     fixture.raft.commitAll();
-    assertThat(again.join().getBaseOffset()).isZero();
+    assertThat(again.join().baseOffset()).isZero();
   }
 
   @Test
@@ -285,16 +261,16 @@ class SequencerTest {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.THROW;
     assertThat(code(send(batch(PRODUCER, 0, 1)))).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
-    assertThat(fixture.faults).hasSize(2); // TIME and the batch
+    assertThat(fixture.faults).hasSize(1);
     fixture.faults.clear();
   }
 
   @Test
   void stopAnswersEverything() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> inFlight = send(batch(PRODUCER, 0, 1));
-    CompletableFuture<ProduceResult> parked = send(batch(PRODUCER, 0, 1));
-    fixture.sequencer.stop(ErrorCode.SHUTTING_DOWN.toInfo("stopping"));
+    CompletableFuture<AppendResult> inFlight = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> parked = send(batch(PRODUCER, 0, 1));
+    fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "stopping"));
     assertThat(code(inFlight)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(parked)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.SHUTTING_DOWN);
@@ -311,9 +287,9 @@ class SequencerTest {
     ByteBuffer large = Batches.of(batch(PRODUCER, 0, 1), 4000);
     assertThat(fixture.send(large)).isNotDone();
     ByteBuffer second = Batches.of(batch(PRODUCER, 1, 1), 200);
-    CompletableFuture<ProduceResult> throttled = fixture.send(second);
+    CompletableFuture<AppendResult> throttled = fixture.send(second);
     assertThat(code(throttled)).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(throttled.join().getError().getText()).contains("4096 bytes", "2 of 16 entries");
+    assertThat(throttled.join().error().message()).contains("4070 of 4096 bytes");
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     fixture.raft.commitAll();
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -335,15 +311,13 @@ class SequencerTest {
 
   @Test
   void aBatchLargerThanAllBudgetsPassesAlone() {
-    fixture =
-        new SequencerFixture(
-            new PartitionSettings(1 << 20, FsyncPolicy.FSYNC_OS, 100, 16, 1000, 10), 100);
+    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 100, 16, 1000, 10, 0), 100);
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> alone = fixture.send(Batches.plain(1, 10_000));
+    CompletableFuture<AppendResult> alone = fixture.send(Batches.plain(1, 10_000));
     assertThat(alone).isNotDone();
     assertThat(code(fixture.send(Batches.plain(1, 1)))).isEqualTo(ErrorCode.THROTTLED);
     fixture.raft.commitAll();
-    assertThat(alone.join().getFsync()).isEqualTo(FsyncPolicy.FSYNC_OS);
+    assertThat(code(alone)).isEqualTo(ErrorCode.NONE);
     assertThat(fixture.send(Batches.plain(1, 1))).isNotDone();
   }
 
@@ -353,26 +327,26 @@ class SequencerTest {
     ByteBuffer batch = Batches.plain(1, 100);
     int size = batch.remaining();
     fixture.heldBytes = 5000;
-    fixture.limit.set(5000 + 2L * size);
+    fixture.sequencer.setMaxPartitionBytes(5000 + 2L * size);
     assertThat(fixture.send(batch)).isNotDone();
     assertThat(fixture.send(Batches.plain(1, 100))).as("to the last byte").isNotDone();
-    CompletableFuture<ProduceResult> rejected = fixture.send(Batches.plain(1, 100));
+    CompletableFuture<AppendResult> rejected = fixture.send(Batches.plain(1, 100));
     assertThat(code(rejected)).isEqualTo(ErrorCode.PARTITION_FULL);
     assertThat(ErrorCode.PARTITION_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(rejected.join().getError().getText())
+    assertThat(rejected.join().error().message())
         .contains("holds " + (5000 + 2 * size) + " bytes")
-        .contains("does not fit into the " + (5000 + 2 * size));
+        .contains("exceed its limit of " + (5000 + 2 * size));
     fixture.raft.commitAll();
     fixture.heldBytes = 5000 + 2L * size;
     assertThat(code(fixture.send(Batches.plain(1, 100)))).isEqualTo(ErrorCode.PARTITION_FULL);
 
-    CompletableFuture<ErrorInfo> moved = new CompletableFuture<>();
+    CompletableFuture<PartitionError> moved = new CompletableFuture<>();
     fixture.sequencer.moveLogStart(1, moved::complete);
     fixture.raft.commitAll();
-    assertThat(moved.join().getCode()).as("what makes room").isZero();
+    assertThat(moved.join()).as("deleting records still works").isNull();
     fixture.heldBytes = 0;
     assertThat(fixture.send(Batches.plain(1, 100))).as("by itself").isNotDone();
-    fixture.limit.set(0);
+    fixture.sequencer.setMaxPartitionBytes(0);
     fixture.heldBytes = Long.MAX_VALUE / 2;
     assertThat(fixture.send(Batches.plain(1, 100))).as("without a limit").isNotDone();
   }
@@ -382,14 +356,14 @@ class SequencerTest {
   void noRecordsAreTakenWhileTheDisksOfAMajorityAreFullAndTheLogStartMovesAllTheSame() {
     fixture.raft.lead(1);
     fixture.raft.withoutRoom = List.of(2, 3);
-    CompletableFuture<ProduceResult> rejected = fixture.send(Batches.plain(1, 100));
+    CompletableFuture<AppendResult> rejected = fixture.send(Batches.plain(1, 100));
     assertThat(code(rejected)).isEqualTo(ErrorCode.DISK_FULL);
     assertThat(ErrorCode.DISK_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(rejected.join().getError().getText()).contains("brokers [2, 3] are nearly full");
-    CompletableFuture<ErrorInfo> moved = new CompletableFuture<>();
+    assertThat(rejected.join().error().message()).contains("brokers [2, 3] are nearly full");
+    CompletableFuture<PartitionError> moved = new CompletableFuture<>();
     fixture.sequencer.moveLogStart(1, moved::complete);
     fixture.raft.commitAll();
-    assertThat(moved.join().getCode()).as("what makes room").isZero();
+    assertThat(moved.join()).as("deleting records still works").isNull();
     fixture.raft.withoutRoom = List.of();
     assertThat(fixture.send(Batches.plain(1, 100))).as("by itself").isNotDone();
   }
@@ -399,14 +373,14 @@ class SequencerTest {
     fixture = new SequencerFixture(SequencerFixture.SETTINGS, 1000);
     assertThat(fixture.budget.tryAcquire(900)).isTrue(); // another partition
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> throttled = fixture.send(Batches.plain(1, 100));
+    CompletableFuture<AppendResult> throttled = fixture.send(Batches.plain(1, 100));
     assertThat(code(throttled)).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(throttled.join().getError().getText()).contains("900 of 1000 bytes of this broker");
+    assertThat(throttled.join().error().message()).contains("900 of 1000 bytes of this broker");
     fixture.budget.release(900);
     fixture.send(Batches.plain(1, 100));
-    assertThat(fixture.budget.usedBytes()).isPositive();
+    assertThat(fixture.budget.used()).isPositive();
     fixture.raft.stepDown(2, 0);
-    assertThat(fixture.budget.usedBytes()).isZero();
+    assertThat(fixture.budget.used()).isZero();
   }
 
   /** Design review A10.2. */
@@ -420,12 +394,12 @@ class SequencerTest {
     assertThat(code(fixture.send(firstBatch))).isEqualTo(ErrorCode.THROTTLED);
     fixture.raft.commitAll(); // there is room again
     assertThat(code(send(second))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
-    CompletableFuture<ProduceResult> retry = fixture.send(firstBatch);
-    CompletableFuture<ProduceResult> secondRetry = send(second);
+    CompletableFuture<AppendResult> retry = fixture.send(firstBatch);
+    CompletableFuture<AppendResult> secondRetry = send(second);
     fixture.raft.commitAll();
-    assertThat(retry.join().getDuplicate()).isFalse();
-    assertThat(retry.join().getBaseOffset()).isEqualTo(1);
-    assertThat(secondRetry.join().getBaseOffset()).isEqualTo(11);
+    assertThat(retry.join().duplicate()).isFalse();
+    assertThat(retry.join().baseOffset()).isEqualTo(1);
+    assertThat(secondRetry.join().baseOffset()).isEqualTo(11);
     assertThat(fixture.stored().subList(1, 3)).containsExactly(first, second);
   }
 
@@ -444,15 +418,15 @@ class SequencerTest {
     assertThat(fixture.sequencer.inFlightEntries()).isZero();
     assertThat(fixture.sequencer.closeForTransfer()).as("nothing waits for raft").isCompleted();
     fixture.sequencer.cancelTransfer();
-    long used = fixture.budget.usedBytes();
+    long used = fixture.budget.used();
 
     fixture.sequencer.logWritten(2); // TIME and the first batch
-    assertThat(fixture.budget.usedBytes()).isEqualTo(used - used / entries);
+    assertThat(fixture.budget.used()).isEqualTo(used - used / entries);
     assertThat(fixture.send(Batches.plain(1, 1))).isNotDone();
     fixture.raft.stepDown(2, 0);
-    assertThat(fixture.budget.usedBytes()).as("still on the heap").isEqualTo(used - used / entries);
+    assertThat(fixture.budget.used()).as("still on the heap").isEqualTo(used - used / entries);
     fixture.sequencer.logWritten(entries + 1);
-    assertThat(fixture.budget.usedBytes()).isZero();
+    assertThat(fixture.budget.used()).isZero();
   }
 
   // --------------------------------------------------------------------------------- transfer
@@ -461,26 +435,26 @@ class SequencerTest {
   @Test
   void a10_1_aTransferBetweenTwoBatchesInFlightLetsNoLaterBatchOvertake() {
     fixture.raft.lead(1);
-    CompletableFuture<ProduceResult> first = send(batch(PRODUCER, 0, 1));
+    CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 1));
     CompletableFuture<Void> drained = fixture.sequencer.closeForTransfer();
     assertThat(drained).isNotDone();
-    CompletableFuture<ProduceResult> second = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> second = send(batch(PRODUCER, 1, 1));
     assertThat(code(second)).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.commitAll();
-    assertThat(first.join().getBaseOffset()).isZero();
+    assertThat(first.join().baseOffset()).isZero();
     assertThat(drained).isCompleted();
     fixture.raft.transferLeadership(2);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.transferFailed(); // the same term goes on
     assertThat(fixture.raft.rejected()).as("nothing for raft to reject").isZero();
 
-    CompletableFuture<ProduceResult> third = send(batch(PRODUCER, 2, 1));
+    CompletableFuture<AppendResult> third = send(batch(PRODUCER, 2, 1));
     assertThat(code(third)).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
-    CompletableFuture<ProduceResult> secondRetry = send(batch(PRODUCER, 1, 1));
-    CompletableFuture<ProduceResult> thirdRetry = send(batch(PRODUCER, 2, 1));
+    CompletableFuture<AppendResult> secondRetry = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> thirdRetry = send(batch(PRODUCER, 2, 1));
     fixture.raft.commitAll();
-    assertThat(secondRetry.join().getBaseOffset()).isEqualTo(1);
-    assertThat(thirdRetry.join().getBaseOffset()).isEqualTo(2);
+    assertThat(secondRetry.join().baseOffset()).isEqualTo(1);
+    assertThat(thirdRetry.join().baseOffset()).isEqualTo(2);
   }
 
   /** The same with a raft that transfers by itself: what it rejected is not overtaken either. */
@@ -490,7 +464,7 @@ class SequencerTest {
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
     fixture.raft.mode = FakeRaft.Mode.REJECT_LATER; // it transfers, and has not told us yet
-    CompletableFuture<ProduceResult> second = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> second = send(batch(PRODUCER, 1, 1));
     fixture.raft.beginTransfer();
     fixture.raft.transferFailed();
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -599,7 +573,7 @@ class SequencerTest {
     assertThat(fixture.state.producers().size()).isZero();
     assertThat(fixture.counters.value(Counter.PRODUCERS_EXPIRED)).isEqualTo(1);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.UNKNOWN_PRODUCER);
-    CompletableFuture<ProduceResult> resumed = fixture.resume(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> resumed = fixture.resume(batch(PRODUCER, 1, 1));
     fixture.raft.commitAll();
     assertThat(code(resumed)).isEqualTo(ErrorCode.NONE);
   }
@@ -617,9 +591,7 @@ class SequencerTest {
 
   @Test
   void idleProducersAreForgottenAlsoWhenOnlyNewOnesCome() {
-    fixture =
-        new SequencerFixture(
-            new PartitionSettings(1 << 20, FsyncPolicy.FSYNC_ALWAYS, 4096, 16, 3_600_000, 1), 4096);
+    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, 3_600_000, 1, 0), 4096);
     fixture.raft.lead(1);
     send(batch(1, 0, 1));
     fixture.raft.commitAll();
@@ -638,8 +610,8 @@ class SequencerTest {
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
     fixture.clock.millis += SequencerFixture.SETTINGS.producerExpiryMillis() + 1000;
-    CompletableFuture<ProduceResult> late = send(batch(PRODUCER, 1, 1));
-    CompletableFuture<ProduceResult> next = send(batch(PRODUCER, 2, 1));
+    CompletableFuture<AppendResult> late = send(batch(PRODUCER, 1, 1));
+    CompletableFuture<AppendResult> next = send(batch(PRODUCER, 2, 1));
     fixture.raft.commitAll();
     assertThat(code(late)).isEqualTo(ErrorCode.NONE);
     assertThat(code(next)).isEqualTo(ErrorCode.NONE);

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.broker.api.SoloRaft;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -12,12 +13,11 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.partition.AppendBudget;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionCounters;
-import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionSettings;
+import io.millrace.broker.partition.TestEnvironments;
 import io.millrace.broker.peer.ClusterClock;
 import java.nio.file.Path;
 import java.util.Map;
@@ -41,10 +41,10 @@ class LocalRaftGroupsTest {
     PartitionFactory machines =
         new PartitionFactory(
             ID,
-            PartitionSettings.defaults(),
-            new PartitionEnvironment(
+            PartitionSettings.of(1 << 20, 0),
+            TestEnvironments.of(
                 new ClusterClock(),
-                new AppendBudget(1 << 20),
+                new ByteBudget(1 << 20),
                 new PartitionCounters(),
                 what -> {
                   throw new AssertionError(what);

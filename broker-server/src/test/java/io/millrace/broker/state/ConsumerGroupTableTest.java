@@ -115,7 +115,7 @@ class ConsumerGroupTableTest {
     assertThat(claim(7, "b").after().processed().offset()).isEqualTo(40);
     GroupOutcome late = commit(at(5, 60));
     assertThat(late.error()).isEqualTo(ErrorCode.CLAIM_FENCED);
-    assertThat(late.text()).contains("billing", "claim 5", "epoch 7", "member b");
+    assertThat(late.text()).contains("billing", "epoch 5", "epoch 7", "member b");
     assertThat(claim(6, "a").error()).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(claim(7, "a").error()).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(now().processed().offset()).isEqualTo(40);

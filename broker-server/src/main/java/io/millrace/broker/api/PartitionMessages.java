@@ -1,0 +1,221 @@
+package io.millrace.broker.api;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.partition.GroupOffsetManager;
+import io.millrace.broker.partition.GroupReply;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.state.GroupOffsets;
+import io.millrace.broker.state.GroupOutcome;
+import io.millrace.broker.state.ProcessedOffsets;
+import io.millrace.broker.state.message.ClaimCommand;
+import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ClaimPartition;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.DeleteRecordsPartition;
+import io.millrace.protocol.message.DeleteRecordsResult;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.GroupEraseResult;
+import io.millrace.protocol.message.LeaderHint;
+import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.protocol.message.OffsetRange;
+import java.util.List;
+import java.util.UUID;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+
+/** Translates between protocol messages and the offset operations of a {@link Partition}. */
+public final class PartitionMessages {
+
+  private PartitionMessages() {}
+
+  /** Converts an error to its wire form. Null stays null. */
+  public static ErrorInfo toInfo(PartitionError error) {
+    if (error == null) {
+      return null;
+    }
+    ErrorInfo.Builder info = error.code().toInfo(error.message()).toBuilder();
+    if (error.leaderId() != 0 || error.leaderTerm() != 0) {
+      info.setLeader(
+          LeaderHint.newBuilder().setBrokerId(error.leaderId()).setTerm(error.leaderTerm()));
+    }
+    return info.build();
+  }
+
+  /** Returns the local replica, or null if there is none or the topic id is malformed. */
+  static Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
+    UUID id = PartitionId.fromBytes(topicId);
+    return id == null ? null : partitions.find(id, partition);
+  }
+
+  /** Returns the error for a partition that {@link #find} did not find. */
+  static ErrorInfo notFound(PartitionLookup partitions, ByteString topicId, int partition) {
+    UUID id = PartitionId.fromBytes(topicId);
+    return id == null
+        ? ErrorCode.UNKNOWN_TOPIC.toInfo("a topic id has 16 bytes, not " + topicId.size())
+        : partitions.explainMissing(id, partition);
+  }
+
+  public static void deleteRecords(
+      Partition partition, DeleteRecordsPartition request, Consumer<DeleteRecordsResult> done) {
+    DeleteRecordsResult.Builder result = DeleteRecordsResult.newBuilder();
+    result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
+    partition.deleteRecords(
+        request.getBefore(),
+        error -> {
+          if (error == null) {
+            result.setLogStart(partition.logStartOffset());
+          } else {
+            result.setError(toInfo(error));
+          }
+          done.accept(result.build());
+        });
+  }
+
+  public static void claim(
+      Partition partition,
+      String group,
+      String member,
+      ClaimPartition request,
+      Consumer<ClaimResult> done) {
+    if (member.length() > GroupNames.MAX_CHARS) {
+      String message =
+          "the member name has "
+              + member.length()
+              + " characters; the limit is "
+              + GroupNames.MAX_CHARS;
+      PartitionError error = new PartitionError(ErrorCode.MALFORMED_REQUEST, message);
+      done.accept(claimResult(partition, new GroupReply(error, null)));
+      return;
+    }
+    ClaimCommand claim =
+        ClaimCommand.newBuilder()
+            .setEpoch(request.getEpoch())
+            .setMember(member)
+            .setStart(request.getStart())
+            .setStartOffset(request.getStartOffset())
+            .build();
+    partition.groups().claim(group, claim, reply -> done.accept(claimResult(partition, reply)));
+  }
+
+  private static ClaimResult claimResult(Partition partition, GroupReply reply) {
+    ClaimResult.Builder result = ClaimResult.newBuilder().setTerm(partition.leaderTerm());
+    result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
+    GroupOutcome outcome = reply.outcome();
+    if (outcome != null) {
+      result
+          .setFenceEpoch(outcome.after().fenceEpoch())
+          .setHolder(outcome.after().holder())
+          .setLogStart(outcome.logStartOffset())
+          .setCommittedEnd(outcome.highWatermark());
+    }
+    if (reply.error() != null) {
+      return result.setError(toInfo(reply.error())).build();
+    }
+    ProcessedOffsets processed = outcome.after().processed();
+    return result
+        .setOffset(processed.offset())
+        .addAllProcessed(ranges(processed))
+        .setRecordsLost(processed.countUnprocessed(0, outcome.logStartOffset()))
+        .setStarted(outcome.started())
+        .setMetadata(outcome.after().metadata())
+        .build();
+  }
+
+  public static void commit(
+      Partition partition, String group, CommitPartition request, Consumer<CommitResult> done) {
+    CommitCommand.Builder commit =
+        CommitCommand.newBuilder()
+            .setClaimEpoch(request.getClaimEpoch())
+            .setOffset(request.getOffset())
+            .setRewind(request.getRewind())
+            .setRelease(request.getRelease())
+            .setMetadata(request.getMetadata())
+            .setFenceEpoch(request.getFenceEpoch());
+    for (OffsetRange range : request.getProcessedList()) {
+      commit.addRanges(range.getFirst()).addRanges(range.getEnd());
+    }
+    partition
+        .groups()
+        .commit(group, commit.build(), reply -> done.accept(commitResult(partition, group, reply)));
+  }
+
+  private static CommitResult commitResult(Partition partition, String group, GroupReply reply) {
+    CommitResult.Builder result = CommitResult.newBuilder();
+    result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
+    if (reply.outcome() != null) {
+      GroupOffsets offsets = reply.outcome().after();
+      result.setFenceEpoch(offsets.fenceEpoch()).setHolder(offsets.holder());
+      result.setOffset(offsets.processed() == null ? 0 : offsets.processed().offset());
+    } else if (reply.error().code() == ErrorCode.CLAIM_FENCED) {
+      result.setFenceEpoch(partition.groups().fenceEpoch(group));
+    }
+    return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
+  }
+
+  public static void erase(
+      Partition partition, String group, long fenceEpoch, Consumer<GroupEraseResult> done) {
+    partition
+        .groups()
+        .erase(group, fenceEpoch, reply -> done.accept(eraseResult(partition, reply)));
+  }
+
+  private static GroupEraseResult eraseResult(Partition partition, GroupReply reply) {
+    GroupEraseResult.Builder result = GroupEraseResult.newBuilder();
+    result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
+    return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
+  }
+
+  /** Reads a group's progress. {@code retentionMillis} is the topic's, or 0 for unlimited. */
+  public static OffsetFetchResult readOffsets(
+      Partition partition, String group, long retentionMillis) {
+    GroupOffsetManager.Progress progress = partition.groups().read(group);
+    OffsetFetchResult.Builder result =
+        OffsetFetchResult.newBuilder()
+            .setTopicId(partition.id().topicIdBytes())
+            .setTopic(partition.id().topicName())
+            .setPartition(partition.id().partition())
+            .setTerm(partition.leaderTerm());
+    if (progress.error() != null) {
+      return result.setError(toInfo(progress.error())).build();
+    }
+    GroupOffsets offsets = progress.offsets();
+    result
+        .setGroup(group)
+        .setFenceEpoch(offsets.fenceEpoch())
+        .setHolder(offsets.holder())
+        .setSentEnd(progress.fetchedUpTo())
+        .setLogStart(progress.logStartOffset())
+        .setCommittedEnd(progress.highWatermark());
+    ProcessedOffsets processed = offsets.processed();
+    if (processed != null) {
+      result
+          .setCommitted(true)
+          .setOffset(processed.offset())
+          .addAllProcessed(ranges(processed))
+          .setMetadata(offsets.metadata())
+          .setCommitLogTimeMillis(offsets.commitTimeMillis())
+          .setLagRecords(progress.lagRecords())
+          .setLagMillis(progress.lagMillis())
+          .setRecordsLost(processed.countUnprocessed(0, progress.logStartOffset()))
+          .setRetentionLeftMillis(progress.retentionLeftMillis(retentionMillis));
+    }
+    return result.build();
+  }
+
+  private static List<OffsetRange> ranges(ProcessedOffsets processed) {
+    return IntStream.range(0, processed.ranges())
+        .mapToObj(i -> range(processed.first(i), processed.end(i)))
+        .toList();
+  }
+
+  static OffsetRange range(long first, long end) {
+    return OffsetRange.newBuilder().setFirst(first).setEnd(end).build();
+  }
+}

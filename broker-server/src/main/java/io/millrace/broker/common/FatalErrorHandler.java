@@ -1,0 +1,102 @@
+package io.millrace.broker.common;
+
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Stops a broker after an {@link Error} or a broken invariant.
+ *
+ * <p>An {@code Error} can interrupt any update halfway, so the broker does not try to recover. It
+ * stops as if it had crashed, and the other replicas take over. {@code -XX:+ExitOnOutOfMemoryError}
+ * is not enough: it covers neither direct memory nor thread creation (JDK-8318058, JDK-8155004).
+ *
+ * <p>This is the uncaught exception handler of every thread from {@link BrokerExecutors}, so most
+ * code simply lets errors propagate. Thread-safe.
+ */
+public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler {
+
+  private static final Logger LOG = LoggerFactory.getLogger(FatalErrorHandler.class);
+
+  private static final int MAX_CAUSE_DEPTH = 16;
+
+  private final Consumer<String> stopAction;
+  private final AtomicBoolean triggered = new AtomicBoolean();
+
+  /**
+   * Creates a handler.
+   *
+   * @param stopAction halts the process, or kills an embedded broker. It is called at most once, on
+   *     the failing thread, with a one-line reason.
+   */
+  public FatalErrorHandler(Consumer<String> stopAction) {
+    this.stopAction = stopAction;
+  }
+
+  /** Reports a broken invariant. This method returns if the broker is embedded. */
+  public void fatal(String reason) {
+    uncaughtException(Thread.currentThread(), new BrokenInvariant(reason));
+  }
+
+  @Override
+  public void uncaughtException(Thread thread, Throwable failure) {
+    String reason = "Fatal error";
+    try {
+      reason = describe(thread, failure);
+      LOG.error("Stopping the broker: {}", reason, failure);
+    } finally {
+      // Logging can fail when memory is exhausted.
+      if (triggered.compareAndSet(false, true)) {
+        stopAction.accept(reason);
+      }
+    }
+  }
+
+  /**
+   * Passes an {@code Error} that a future or Netty has captured to the current thread's uncaught
+   * exception handler. Call this in {@code whenComplete}, {@code exceptionally} and {@code
+   * exceptionCaught}. Does nothing unless the failure or one of its causes is an {@code Error}.
+   *
+   * @param failure the captured failure, or null
+   */
+  public static void reportIfError(Throwable failure) {
+    Throwable cause = failure;
+    for (int depth = 0; cause != null && depth < MAX_CAUSE_DEPTH; depth++) {
+      if (cause instanceof Error) {
+        Thread thread = Thread.currentThread();
+        thread.getUncaughtExceptionHandler().uncaughtException(thread, cause);
+        return;
+      }
+      cause = cause.getCause();
+    }
+  }
+
+  private static String describe(Thread thread, Throwable failure) {
+    if (failure instanceof BrokenInvariant) {
+      return failure.getMessage();
+    }
+    String description = failure + " in thread " + thread.getName();
+    if (failure.getCause() != null) {
+      description += ", caused by " + failure.getCause();
+    }
+    if (failure instanceof LinkageError) {
+      return description
+          + ". A library failed to load. Check the classpath for missing or conflicting jars."
+          + " Native libraries also need a java.io.tmpdir that is writable and not mounted noexec";
+    }
+    if (failure instanceof OutOfMemoryError) {
+      return description + ". Check -Xmx, -XX:MaxDirectMemorySize and the system's thread limit";
+    }
+    return description;
+  }
+
+  /** Captures the stack trace of a call to {@link #fatal}. */
+  private static final class BrokenInvariant extends RuntimeException {
+    private static final long serialVersionUID = 1L;
+
+    BrokenInvariant(String reason) {
+      super(reason);
+    }
+  }
+}

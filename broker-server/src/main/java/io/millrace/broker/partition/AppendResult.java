@@ -1,0 +1,20 @@
+package io.millrace.broker.partition;
+
+/**
+ * The ack or the error for one record batch.
+ *
+ * @param error null if the batch is committed
+ * @param baseOffset the offset of the batch's first record, or -1 after an error
+ * @param term the Raft term in which the batch was appended
+ * @param duplicate true if an earlier attempt had already stored the batch
+ */
+public record AppendResult(PartitionError error, long baseOffset, long term, boolean duplicate) {
+
+  static AppendResult ack(long baseOffset, long term, boolean duplicate) {
+    return new AppendResult(null, baseOffset, term, duplicate);
+  }
+
+  static AppendResult failed(PartitionError error) {
+    return new AppendResult(error, -1, 0, false);
+  }
+}

@@ -1,0 +1,57 @@
+package io.millrace.broker.partition;
+
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.peer.ClusterClock;
+import java.nio.file.Path;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+
+/** Creates partition environments with ample disk space. */
+public final class TestEnvironments {
+
+  private TestEnvironments() {}
+
+  /** Returns an environment that runs scheduled tasks at once. */
+  public static PartitionEnvironment of(
+      ClusterClock clock,
+      ByteBudget appendBudget,
+      PartitionCounters counters,
+      Consumer<String> onFatal) {
+    return of(clock, appendBudget, counters, onFatal, (millis, task) -> task.run());
+  }
+
+  static PartitionEnvironment of(
+      ClusterClock clock,
+      ByteBudget appendBudget,
+      PartitionCounters counters,
+      Consumer<String> onFatal,
+      BiConsumer<Long, Runnable> onSchedule) {
+    Scheduler scheduler =
+        new Scheduler() {
+          @Override
+          public long nowMillis() {
+            return clock.millis();
+          }
+
+          @Override
+          public Scheduled schedule(long delayMillis, Runnable task) {
+            onSchedule.accept(delayMillis, task);
+            return () -> {};
+          }
+        };
+    DiskSpace space =
+        new DiskSpace(new SimulatedDisk(1), Path.of("/"), new DiskSpace.Limits(1, 1, 0));
+    return new PartitionEnvironment(
+        clock,
+        scheduler,
+        space,
+        appendBudget,
+        new ByteBudget(64 << 20),
+        counters,
+        new FatalErrorHandler(onFatal));
+  }
+}
