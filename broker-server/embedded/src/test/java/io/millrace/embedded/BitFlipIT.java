@@ -31,10 +31,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/**
- * Files of one replica that rot or end early, in every place and while the broker runs or not:
- * nothing acknowledged is lost, the service stays up, and the replica is sound again by itself.
- */
+/** Corrupts or truncates each kind of file, on running and stopped brokers. No acknowledged record may be lost, and the replica must repair itself. */
 @Timeout(240)
 class BitFlipIT extends DiskFaultCluster {
 
@@ -46,27 +43,27 @@ class BitFlipIT extends DiskFaultCluster {
 
   private enum Place {
     CLOSED_SEGMENT,
-    BEGIN_OF_A_SEGMENT,
+    SEGMENT_HEADER,
     WHOLE_SEGMENT,
     LAST_SEGMENT,
     END_OF_LAST_SEGMENT,
     INDEX,
     CHECKPOINT,
     VERSION_OF_A_CHECKPOINT,
-    VOTES_A,
-    VOTES_B,
-    VERSION_OF_VOTES,
+    HARD_STATE_A,
+    HARD_STATE_B,
+    VERSION_OF_HARD_STATE,
     LAST_RUN,
     REPLICA_ID,
     BROKER_ID,
     PEERS
   }
 
-  /** The others are read by a start only, and have no effect before. */
+  /** The remaining files are read only at startup. */
   private static final List<Place> FOUND_BY_THE_SCRUB =
       List.of(
           Place.CLOSED_SEGMENT,
-          Place.BEGIN_OF_A_SEGMENT,
+          Place.SEGMENT_HEADER,
           Place.WHOLE_SEGMENT,
           Place.LAST_SEGMENT,
           Place.END_OF_LAST_SEGMENT);
@@ -77,16 +74,16 @@ class BitFlipIT extends DiskFaultCluster {
     Path raft = cluster.dataDirectory(broker).resolve("raft");
     switch (place) {
       case CLOSED_SEGMENT -> flip(broker, segments.get(random.nextInt(segments.size() - 1)), -1);
-      case BEGIN_OF_A_SEGMENT -> flip(broker, segments.get(segments.size() / 2), 30);
+      case SEGMENT_HEADER -> flip(broker, segments.get(segments.size() / 2), 30);
       case WHOLE_SEGMENT -> disks.get(broker).lose(segments.get(segments.size() / 2));
       case LAST_SEGMENT -> flip(broker, last, disks.get(broker).content(last).length / 2);
       case END_OF_LAST_SEGMENT -> flip(broker, last, disks.get(broker).content(last).length - 1);
       case INDEX -> flip(broker, anIndex(broker), 256 + 70);
       case CHECKPOINT -> flip(broker, newestCheckpoint(broker), 20);
       case VERSION_OF_A_CHECKPOINT -> flip(broker, newestCheckpoint(broker), 5);
-      case VOTES_A -> flip(broker, raft.resolve("votes.a"), 40);
-      case VOTES_B -> flip(broker, raft.resolve("votes.b"), 40);
-      case VERSION_OF_VOTES -> flip(broker, raft.resolve("votes.a"), 5);
+      case HARD_STATE_A -> flip(broker, raft.resolve("votes.a"), 40);
+      case HARD_STATE_B -> flip(broker, raft.resolve("votes.b"), 40);
+      case VERSION_OF_HARD_STATE -> flip(broker, raft.resolve("votes.a"), 5);
       case REPLICA_ID -> flip(broker, replicaDirectory(broker).resolve("replica.id"), 30);
       case BROKER_ID -> flip(broker, cluster.dataDirectory(broker).resolve("broker.id"), -1);
       case PEERS -> flip(broker, raft.resolve("peers"), -1);
@@ -99,15 +96,15 @@ class BitFlipIT extends DiskFaultCluster {
     return disks.get(broker).content(segments.get(segments.size() - 1)).length;
   }
 
-  /** A place of -1 is any. */
+  /** A position of -1 selects a random byte. */
   private void flip(int broker, Path file, int position) {
     int size = disks.get(broker).content(file).length;
     int at = position < 0 ? random.nextInt(size) : position;
-    System.out.println("flips a bit of " + file + " at " + at + " of " + size);
+    System.out.println("Flipping a bit of " + file + " at " + at + " of " + size);
     disks.get(broker).flip(file, at, random.nextInt(8));
   }
 
-  /** Not every segment has one: after a refill they are made when they are needed. */
+  /** Finds an existing index. After a repair, indexes are rebuilt lazily. */
   private Path anIndex(int broker) {
     return disks.get(broker).allContent().keySet().stream()
         .filter(path -> path.getParent().equals(replicaDirectory(broker)))
@@ -123,7 +120,7 @@ class BitFlipIT extends DiskFaultCluster {
     return disks.get(broker).exists(second) ? second : first;
   }
 
-  /** Two checkpoints, so that one of them can be lost. */
+  /** Creates two checkpoints, so that one can be lost. */
   private void restartTwice(int broker) throws Exception {
     for (int i = 0; i < 2; i++) {
       produce(10);
@@ -134,7 +131,7 @@ class BitFlipIT extends DiskFaultCluster {
   }
 
   @Test
-  void whileTheBrokerIsStopped() throws Exception {
+  void repairsCorruptionOnStoppedBroker() throws Exception {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
     restartTwice(3);
@@ -145,11 +142,11 @@ class BitFlipIT extends DiskFaultCluster {
         cluster.kill(3);
       }
       flip(3, place);
-      produce(10); // Two of three go on.
+      produce(10); // The other two brokers remain available.
       cluster.start(3);
       produce(10);
       if (FOUND_BY_THE_SCRUB.contains(place)) {
-        awaitRefilled(3); // At its start, or by the scrub if a checkpoint lies behind it.
+        awaitRepaired(3); // Detected at startup, or by the scrubber if before the checkpoint.
       }
       awaitAllOk();
       System.out.println(place + ": " + replicas(3).get(0).getRecovery());
@@ -158,7 +155,7 @@ class BitFlipIT extends DiskFaultCluster {
   }
 
   @Test
-  void whileTheBrokerRuns() throws Exception {
+  void repairsCorruptionOnRunningBroker() throws Exception {
     start(FsyncPolicy.ALWAYS, 100);
     produce(300);
     restartTwice(3);
@@ -170,10 +167,10 @@ class BitFlipIT extends DiskFaultCluster {
       if (FOUND_BY_THE_SCRUB.contains(place)) {
         await(
             broker,
-            "replica refilled once more",
+            "another completed repair",
             r ->
                 r.getHealth() == ReplicaHealth.HEALTH_OK
-                    && r.getRecovery().contains("was refilled")
+                    && r.getRecovery().contains("repaired after")
                     && !r.getRecovery().equals(before));
       } else {
         cluster.kill(broker);
@@ -186,15 +183,15 @@ class BitFlipIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  /** The disk gives an error instead of wrong bytes, and nothing is scrubbed. */
+  /** The disk returns I/O errors instead of wrong bytes. The scrubber does not run. */
   @Test
-  void sectorsCannotBeReadAnyMore() throws Exception {
+  void repairsUnreadableSectors() throws Exception {
     start(FsyncPolicy.ALWAYS);
     produce(300);
     int leader = leader();
     disks.get(leader).loseSector(segments(leader).get(1), SEGMENT_BYTES / 2);
     readAll();
-    assertThat(awaitRefilled(leader).getRecovery()).contains("was refilled: damaged log");
+    assertThat(awaitRepaired(leader).getRecovery()).contains("repaired after: corrupt log");
 
     cluster.kill(leader);
     Path data = cluster.dataDirectory(leader);
@@ -203,49 +200,44 @@ class BitFlipIT extends DiskFaultCluster {
     disks.get(leader).loseSector(data.resolve("broker.id"), 0);
     disks.get(leader).loseSector(data.resolve("raft/votes.a"), 0);
     cluster.start(leader);
-    awaitRefilled(leader);
+    awaitRepaired(leader);
     awaitAllOk();
     produce(10);
     assertWhole();
   }
 
-  /** What is damaged comes from the one other replica that is there: no leader is needed for it. */
   @Test
-  void withAnotherReplicaAwayItIsBackAtOnce() throws Exception {
+  void repairsRangeWithoutLeader() throws Exception {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
     cluster.stop(2);
     cluster.await("leader of two", WAIT_MILLIS, () -> leader() == 1 || leader() == 3);
     produce(10);
     flip(3, Place.CLOSED_SEGMENT);
-    assertThat(awaitRefilled(3).getRecovery()).contains("was refilled: damaged log");
-    // Broker 2 is still away. Of what stands at the very end only a leader could tell that it is
-    // all.
+    assertThat(awaitRepaired(3).getRecovery()).contains("repaired after: corrupt log");
+    // Keep the next corruption away from the last entry, which only a leader can restore.
     do {
       produce(10);
     } while (lastSegmentBytes(3) < SEGMENT_BYTES / 2);
 
-    // The same at a start: both that are left are needed, and one of them cannot start.
+    // Repeat with corruption that is detected at startup.
     cluster.kill(3);
     flip(3, Place.LAST_SEGMENT);
-    cluster.await("step-down of the last one", WAIT_MILLIS, () -> !leads(1));
+    cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
     cluster.start(3);
-    awaitRefilled(3);
+    awaitRepaired(3);
     produce(10);
     cluster.start(2);
     awaitAllOk();
     assertWhole();
   }
 
-  /**
-   * The whole table: every place, running or stopped, and the other replica that acknowledges is
-   * away. What needs a majority waits for it, nothing is lost, and all is well when it is back.
-   */
+  /** Corrupts each location while another replica is down. Repairs that need it wait for its return. */
   @ParameterizedTest
   @ValueSource(booleans = {true, false})
   @EnabledIfSystemProperty(named = "millrace.bitFlipMatrix", matches = "true")
   @Timeout(900)
-  void everyPlaceWithAnotherReplicaAway(boolean running) throws Exception {
+  void repairsEveryLocationWithAnotherReplicaDown(boolean running) throws Exception {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
     restartTwice(3);
@@ -261,12 +253,12 @@ class BitFlipIT extends DiskFaultCluster {
         cluster.kill(3);
       }
       if (!cluster.isRunning(3)) {
-        cluster.await("step-down of the last one", WAIT_MILLIS, () -> !leads(1));
+        cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
         cluster.start(3);
       } else {
         await(
             3,
-            "damage found, or repaired by now",
+            "corruption detected or repaired",
             r -> r.getHealth() != ReplicaHealth.HEALTH_OK || !r.getRecovery().equals(before));
       }
       cluster.start(2);
@@ -276,27 +268,24 @@ class BitFlipIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  /** Each of them lacks what the others have, so they help each other, and nobody has to decide. */
   @Test
-  void allReplicasWithDamageInDifferentPlaces() throws Exception {
+  void replicasCorruptInDifferentPlacesRepairEachOther() throws Exception {
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
     for (int id : cluster.ids()) {
       flip(id, segments(id).get(id - 1), 20_000 + id * 10_000);
     }
     for (int id : cluster.ids()) {
-      assertThat(awaitRefilled(id).getRecovery()).contains("was refilled: damaged log");
+      assertThat(awaitRepaired(id).getRecovery()).contains("repaired after: corrupt log");
     }
     awaitAllOk();
     produce(20);
     assertWhole();
   }
 
-  /**
-   * Their logs would begin too late: a leader would say that retention has removed what it lacks.
-   */
+  /** Missing first segments must not be mistaken for retention. */
   @Test
-  void twoReplicasOfAShortenedLogWithoutTheirFirstSegments() throws Exception {
+  void restoresMissingFirstSegmentsAfterRetention() throws Exception {
     retention = new RetentionTimes(100, 500);
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
@@ -304,11 +293,11 @@ class BitFlipIT extends DiskFaultCluster {
       client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 100).get(30, TimeUnit.SECONDS);
     }
     for (int id : cluster.ids()) {
-      await(id, "log with a late begin", r -> r.getFirstIndex() > 1);
+      await(id, "truncated log prefix", r -> r.getFirstIndex() > 1);
       restartTwice(id);
     }
     for (int id : cluster.ids()) {
-      // A file of removed records would not be missed.
+      // Wait until the first segment contains live records.
       cluster.await("removal", WAIT_MILLIS, () -> baseOffset(segments(id).get(1)) > 100);
     }
     cluster.ids().forEach(cluster::stop);
@@ -318,8 +307,8 @@ class BitFlipIT extends DiskFaultCluster {
     for (int id : cluster.ids()) {
       cluster.start(id);
     }
-    awaitRefilled(2);
-    awaitRefilled(3);
+    awaitRepaired(2);
+    awaitRepaired(3);
     awaitAllOk();
     assertReadable(100, acknowledged.lastKey());
     awaitEqualEnds();
@@ -330,9 +319,9 @@ class BitFlipIT extends DiskFaultCluster {
     return SegmentName.parse(segment).baseOffset();
   }
 
-  /** The third has all entries, so they need neither a leader nor an operator. */
+  /** The third replica has all entries, so neither a leader nor an operator is needed. */
   @Test
-  void twoReplicasWithoutDifferentSegments() throws Exception {
+  void restoresDifferentMissingSegmentsOnTwoReplicas() throws Exception {
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
     cluster.ids().forEach(cluster::stop);
@@ -343,20 +332,17 @@ class BitFlipIT extends DiskFaultCluster {
       cluster.start(id);
     }
     for (int id : List.of(2, 3)) {
-      assertThat(awaitRefilled(id).getRecovery()).contains("was refilled: damaged log");
+      assertThat(awaitRepaired(id).getRecovery()).contains("repaired after: corrupt log");
     }
     awaitAllOk();
     produce(20);
     assertWhole();
   }
 
-  /**
-   * The log begins late, and no checkpoint is as old as the damage: nothing in front of it can be
-   * gone on with, but all behind it.
-   */
+  /** Without the log prefix or an earlier checkpoint, only records after the corruption are usable. */
   @ParameterizedTest
   @ValueSource(ints = {30, 30_000})
-  void theSameByteBehindALateBeginRotsOnAllReplicas(int position) throws Exception {
+  void salvagesSuffixAfterRetention(int position) throws Exception {
     retention = new RetentionTimes(100, 500);
     start(FsyncPolicy.ALWAYS, 300);
     TopicPartition partition = new TopicPartition(TOPIC, 0);
@@ -365,19 +351,18 @@ class BitFlipIT extends DiskFaultCluster {
       client.admin().deleteRecords(partition, 100).get(30, TimeUnit.SECONDS);
     }
     for (int id : cluster.ids()) {
-      await(id, "log with a late begin", r -> r.getFirstIndex() > 1);
+      await(id, "truncated log prefix", r -> r.getFirstIndex() > 1);
       restartTwice(id);
     }
     cluster.await(
-        "equal begins",
+        "equal log starts",
         WAIT_MILLIS,
         () -> cluster.ids().stream().map(this::firstSegment).distinct().count() == 1);
-    loseTheBegin(position);
+    salvageSuffix(position);
   }
 
-  /** The same for a log of which no record was ever removed: all know then that some are gone. */
   @Test
-  void theFirstEntryRotsOnAllReplicas() throws Exception {
+  void salvagesSuffixIfFirstEntryIsCorruptEverywhere() throws Exception {
     retention = new RetentionTimes(100, 500);
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
@@ -385,13 +370,13 @@ class BitFlipIT extends DiskFaultCluster {
       restartTwice(id);
     }
     byte[] segment = disks.get(1).content(segments(1).get(0));
-    loseTheBegin((int) BatchHeader.sizeInBytes(ByteBuffer.wrap(segment), 0) + 30);
+    salvageSuffix((int) BatchHeader.sizeInBytes(ByteBuffer.wrap(segment), 0) + 30);
   }
 
-  /** Whatever stands behind the first segments is kept, if an operator says so. */
-  private void loseTheBegin(int position) throws Exception {
+  /** Corrupts the first segment on all replicas and salvages the later ones. */
+  private void salvageSuffix(int position) throws Exception {
     long next = acknowledged.lastKey() + 1;
-    cluster.ids().forEach(cluster::stop); // So that no one is repaired before the next one rots.
+    cluster.ids().forEach(cluster::stop); // Prevents repair between the flips.
     for (int id : cluster.ids()) {
       flip(id, segments(id).get(0), position);
     }
@@ -399,7 +384,7 @@ class BitFlipIT extends DiskFaultCluster {
       cluster.start(id);
     }
     for (int id : cluster.ids()) {
-      await(id, "replica that waits", r -> r.getRefill().getStep().startsWith("waits"));
+      await(id, "waiting repair", r -> r.getRefill().getStep().startsWith("waiting"));
     }
     long keptFrom;
     try (MillraceClient client = connect()) {
@@ -411,10 +396,10 @@ class BitFlipIT extends DiskFaultCluster {
         salvage(client, id, plan.getKeptNextOffset());
       }
     }
-    cluster.kill(2); // Wherever that finds it.
+    cluster.kill(2); // Crash at an arbitrary point of the salvage.
     cluster.start(2);
     awaitAllOk();
-    Thread.sleep(500); // Some looks at the begin, which is where it should be.
+for (int id : cluster.ids()) { await(id, "advanced log start offset", r -> r.getLogStart() >= keptFrom); }
     awaitAllOk();
     produce(1);
     assertThat(acknowledged.lastKey()).as("offset of the next record").isEqualTo(next);
@@ -423,7 +408,7 @@ class BitFlipIT extends DiskFaultCluster {
     assertSameEntries();
   }
 
-  /** A reader from the earliest offset on gets exactly these records. */
+  /** Asserts that reading from the earliest offset returns exactly this range. */
   private void assertReadable(long first, long last) {
     try (MillraceClient client = connect();
         Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
@@ -445,7 +430,7 @@ class BitFlipIT extends DiskFaultCluster {
     return segments(broker).get(0).getFileName().toString();
   }
 
-  /** An offset of -1 only asks. Brokers that have just started are not known at once. */
+  /** Retries until the restarted broker is reachable. An offset of -1 requests only a report. */
   private PartitionSalvageResponse salvage(MillraceClient client, int broker, long lossFrom) {
     PartitionSalvageRequest request =
         PartitionSalvageRequest.newBuilder()
@@ -465,27 +450,27 @@ class BitFlipIT extends DiskFaultCluster {
   }
 
   @Test
-  void theNewestSegmentIsCut() throws Exception {
+  void repairsTruncatedActiveSegment() throws Exception {
     start(FsyncPolicy.ALWAYS);
     produce(100);
-    for (String cut : List.of("0", "1", "7", "head", "n-1")) {
+    for (String length : List.of("0", "1", "7", "head", "n-1")) {
       cluster.kill(3);
       Path last = segments(3).get(segments(3).size() - 1);
       byte[] content = disks.get(3).content(last);
       int head = java.nio.ByteBuffer.wrap(content).getInt(8) + 12;
       int size =
-          switch (cut) {
+          switch (length) {
             case "head" -> head;
             case "n-1" -> content.length - 1;
-            default -> Integer.parseInt(cut);
+            default -> Integer.parseInt(length);
           };
       disks.get(3).put(last, Arrays.copyOf(content, size));
       cluster.start(3);
       await(
-          3, "sound replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
+          3, "healthy replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
       long end = acknowledged.lastKey() + 1;
       produce(1);
-      assertThat(acknowledged.lastKey()).as("offset after a cut to %s", cut).isEqualTo(end);
+      assertThat(acknowledged.lastKey()).as("offset after truncation to %s", length).isEqualTo(end);
       produce(9);
     }
     awaitAllOk();

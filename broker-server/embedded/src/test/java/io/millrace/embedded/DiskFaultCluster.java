@@ -158,11 +158,11 @@ abstract class DiskFaultCluster {
     return replicas(broker).get(0);
   }
 
-  ReplicaStatus awaitRefilled(int broker) {
+  ReplicaStatus awaitRepaired(int broker) {
     return await(
         broker,
         "refilled replica",
-        r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getRecovery().contains("was refilled"));
+        r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getRecovery().contains("repaired after"));
   }
 
   void awaitAllOk() {

@@ -56,7 +56,7 @@ class FailedFsyncIT {
               cluster,
               "with everything",
               r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == 40);
-      assertThat(replica.getRecovery()).contains("was refilled").containsIgnoringCase("fsync");
+      assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
     }
   }
 
@@ -74,9 +74,9 @@ class FailedFsyncIT {
       ReplicaStatus replica =
           await(
               cluster,
-              "that was refilled",
+              "that repaired after",
               r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == 20);
-      assertThat(replica.getRecovery()).contains("was refilled").containsIgnoringCase("fsync");
+      assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
     }
   }
 

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Elections that need not wait for the election timeout, which is a quarter of a minute here. */
+/** Checks that failover does not wait for the election timeout, which is 15 seconds here. */
 @Timeout(180)
 class FastElectionIT {
 
@@ -56,7 +56,7 @@ class FastElectionIT {
   }
 
   @Test
-  void aLeaderThatDiesIsReplaced() throws Exception {
+  void replacesKilledLeader() throws Exception {
     RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.kill(leader);
@@ -66,11 +66,9 @@ class FastElectionIT {
     assertThat(after.term()).isGreaterThan(before.term());
   }
 
-  /**
-   * A vote is two syncs at the candidate and two at the voter; the next in rank must not barge in.
-   */
+  /** A vote needs four fsyncs. The next rank must not keep deposing the candidate meanwhile. */
   @Test
-  void aLeaderThatDiesIsReplacedWhereAVoteTakesLong() throws Exception {
+  void replacesKilledLeaderWithSlowDisks() throws Exception {
     RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     disk.syncTakes(150);
@@ -80,7 +78,7 @@ class FastElectionIT {
   }
 
   @Test
-  void aLeaderThatFallsSilentIsReplaced() throws Exception {
+  void replacesIsolatedLeader() throws Exception {
     RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.isolate(leader);
@@ -95,9 +93,9 @@ class FastElectionIT {
     assertThat(produce("after").offset()).isEqualTo(before.offset() + 1);
   }
 
-  /** Its lease would last for many seconds more, so the lease alone must not be trusted. */
+  /** The deposed leader's JRaft lease is still valid, so the lease alone is not sufficient. */
   @Test
-  void aReplacedLeaderThatClientsStillReachSaysNoLatest() throws Exception {
+  void deposedLeaderDoesNotReportStaleLatestOffset() throws Exception {
     RecordMetadata before = produce("before");
     int old = cluster.leaderOf(TOPIC, 0);
     List<TopicPartition> asked = List.of(new TopicPartition(TOPIC, 0));
@@ -134,7 +132,7 @@ class FastElectionIT {
   }
 
   @Test
-  void afterAStopOfAllAMajorityElectsAtOnce() throws Exception {
+  void majorityElectsQuicklyAfterFullRestart() throws Exception {
     RecordMetadata before = produce("before");
     for (int id : cluster.ids()) {
       cluster.kill(id);

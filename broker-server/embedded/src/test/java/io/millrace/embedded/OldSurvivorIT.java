@@ -23,19 +23,16 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What is left after a loss is not what the cluster had last: everybody has to follow it still. */
+/** Tests unsafe recovery from a survivor that is outdated or was never a voter. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 class OldSurvivorIT {
 
   private static final Duration LIMIT = Duration.ofSeconds(60);
   private static final String TOPIC = "orders";
 
-  /**
-   * It was away while others were elected and the metadata changed. A client that saw all that, and
-   * goes on, must find the new leader although its term and index began lower.
-   */
+  /** The survivor missed elections and metadata changes. A client that saw those higher terms and indexes must still accept it as the leader. */
   @Test
-  void clientsThatHaveSeenMoreThanTheSurvivorFindIt() throws Exception {
+  void clientsWithNewerMetadataFindSurvivor() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
       try (MillraceClient client =
               MillraceClient.connect(
@@ -71,9 +68,9 @@ class OldSurvivorIT {
     }
   }
 
-  /** Brokers that came later vote in no metadata group; they have all of it. */
+  /** Brokers that join later are metadata learners, with a full copy of the log. */
   @Test
-  void aClusterGoesOnWithBrokersThatNeverVoted() throws Exception {
+  void recoversMetadataFromLearners() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
       cluster.join(4);
       cluster.join(5);
@@ -99,13 +96,13 @@ class OldSurvivorIT {
               () -> cluster.broker(id).metadata().state().topic(TOPIC) != null);
         }
         assertThat(cluster.broker(chosen).metadata().state().metadataGroup().voters())
-            .as("as many votes as before")
+            .as("number of voters is unchanged")
             .hasSize(3);
       }
     }
   }
 
-  /** Returns the broker that the group goes on with. */
+  /** Recovers a Raft group and returns the chosen broker. */
   private static int recover(
       Admin admin, EmbeddedCluster cluster, int asked, String topic, Integer... lost)
       throws Exception {
@@ -128,7 +125,7 @@ class OldSurvivorIT {
         .pollInterval(Duration.ofMillis(200))
         .until(
             () -> {
-              cluster.broker(5 - to).moveLeader(topic, 0, to); // Refused while that one is behind.
+              cluster.broker(5 - to).moveLeader(topic, 0, to); // Rejected while the target lags.
               return cluster.broker(to).replicaStatus().stream()
                   .anyMatch(
                       r -> r.getTopic().equals(TOPIC) && r.getRole() == ReplicaRole.ROLE_LEADER);

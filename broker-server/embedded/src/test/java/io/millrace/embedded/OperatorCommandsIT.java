@@ -18,9 +18,9 @@ class OperatorCommandsIT {
     return new RawClient(new InetSocketAddress(address.getHostString(), address.getPort()));
   }
 
-  /** With one of three brokers away a replica that is rebuilt has one sound other, and waits. */
+  /** With one broker down, each rebuild blocks while it waits for an in-sync majority. */
   @Test
-  void requestsAreAnsweredWhileCommandsWaitForOtherBrokers() throws Exception {
+  void blockedCommandsDoNotDelayOtherRequests() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
       cluster.awaitMetadataLeader(20_000);
       cluster.stop(3);

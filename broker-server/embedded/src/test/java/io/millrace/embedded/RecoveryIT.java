@@ -33,7 +33,7 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What an operator does when replicas are beyond what the cluster mends by itself. */
+/** Tests the operator commands for unsafe recovery and replica rebuild. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 class RecoveryIT {
 
@@ -86,7 +86,7 @@ class RecoveryIT {
   }
 
   @Test
-  void oneOfThreeGoesOnAndTheOthersComeBackEmpty() throws Exception {
+  void recoversFromSoleSurvivorAndReplacesOthers() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
       int acked;
       try (MillraceClient client = connect(cluster, 1)) {
@@ -97,7 +97,7 @@ class RecoveryIT {
           acked = load.acked();
           load.verify(client);
         }
-        // All three have all of it, so nothing is lost with two of them.
+        // Wait for full replication, so that losing two brokers loses no records.
         Awaitility.await()
             .atMost(LIMIT)
             .until(
@@ -116,7 +116,7 @@ class RecoveryIT {
       assertThat(cluster.broker(1).metadata().state().losses()).hasSize(2);
       assertThat(cluster.broker(1).metadata().state().metadataGroup().soleSurvivor()).isNull();
       assertThat(cluster.broker(1).metadata().state().nextProducerId())
-          .as("above all that the lost brokers can have given")
+          .as("above any id that the lost brokers allocated")
           .isGreaterThan(1_000_000_000);
       for (int broker : List.of(2, 3)) {
         cluster.wipe(broker);
@@ -139,9 +139,9 @@ class RecoveryIT {
     }
   }
 
-  /** The other one that lives is no member any more: it has to hear that from somebody. */
+  /** The other survivor is no longer a member, so it must learn of the recovery outside Raft. */
   @Test
-  void theOtherSurvivorFollowsTheMetadataThatWereRecovered() throws Exception {
+  void otherSurvivorRejoinsRecoveredMetadataGroup() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(5))) {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
@@ -178,7 +178,7 @@ class RecoveryIT {
         .hasMessageContaining("this is cluster " + cluster.clusterId());
     assertThatThrownBy(
             () -> get(ClusterOperations.of(admin).recoverGroup(1, of("", cluster.clusterId(), 2))))
-        .hasMessageContaining("broker [3] does not answer");
+        .hasMessageContaining("broker [3] is unreachable");
     get(ClusterOperations.of(admin).recoverGroup(1, of("", cluster.clusterId(), 2, 3)));
     assertThat(cluster.broker(1).leadsMetadata()).isTrue();
   }
@@ -191,9 +191,8 @@ class RecoveryIT {
     assertThat(partition(cluster, 1, "orders").onBroker(2).idx()).isPositive();
   }
 
-  /** The last one that is left, and a bit of it rots: what stands in front of that is kept. */
   @Test
-  void aDamagedSurvivorGoesOnWithWhatStandsInFrontOfTheDamage() throws Exception {
+  void corruptSurvivorKeepsRecordsBeforeCorruption() throws Exception {
     try (EmbeddedCluster cluster =
         EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withScrubIntervalMillis(300))) {
       try (MillraceClient client = connect(cluster, 1)) {
@@ -224,10 +223,10 @@ class RecoveryIT {
             .until(() -> status(cluster, 1).getHealth() == ReplicaHealth.HEALTH_DAMAGED);
         Awaitility.await()
             .atMost(LIMIT)
-            .until(() -> status(cluster, 1).getRefill().getStep().startsWith("waits"));
+            .until(() -> status(cluster, 1).getRefill().getStep().startsWith("waiting"));
 
         String text = get(ClusterOperations.of(admin).recoverGroup(1, of("orders", ""))).getText();
-        Matcher kept = Pattern.compile(", offset (\\d+).*what stands behind them").matcher(text);
+        Matcher kept = Pattern.compile(", offset (\\d+).*rest of the log is quarantined").matcher(text);
         assertThat(kept.find()).as(text).isTrue();
         long end = Long.parseLong(kept.group(1));
         assertThat(end).isBetween(60L, 130L);
@@ -237,12 +236,12 @@ class RecoveryIT {
             .atMost(LIMIT)
             .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
         assertThat(send(client, 1)).as("offset of the next record").isEqualTo(end);
-        assertThat(filesAside(cluster, 1, "orders")).isPositive();
+        assertThat(quarantinedFiles(cluster, 1, "orders")).isPositive();
       }
     }
   }
 
-  /** One batch for each record; offset of the last one. */
+  /** Sends each record in its own batch and returns the last offset. */
   private static long send(MillraceClient client, int count) throws Exception {
     long last = -1;
     try (Producer<byte[], byte[]> producer = client.producer()) {
@@ -279,7 +278,7 @@ class RecoveryIT {
   }
 
   @Test
-  void aGroupWithAMajorityIsNotRecovered() throws Exception {
+  void rejectsRecoveryOfGroupWithQuorum() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
         MillraceClient client = connect(cluster, 1)) {
       get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
@@ -294,12 +293,12 @@ class RecoveryIT {
                   get(
                       ClusterOperations.of(client.admin())
                           .recoverGroup(1, of("", cluster.clusterId()))))
-          .hasMessageContaining("nothing has to be recovered");
+          .hasMessageContaining("needs no recovery");
     }
   }
 
   @Test
-  void aReplicaIsRebuiltFromTheOthersUnlessThatIsDangerous() throws Exception {
+  void rebuildsReplicaOnlyWithInSyncMajority() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
         MillraceClient client = connect(cluster, 1)) {
       get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
@@ -310,12 +309,12 @@ class RecoveryIT {
         for (int broker : cluster.ids()) {
           get(ClusterOperations.of(client.admin()).rebuildReplica(orders, broker));
           awaitWhole(cluster, "orders");
-          assertThat(filesAside(cluster, broker, "orders")).isPositive();
+          assertThat(quarantinedFiles(cluster, broker, "orders")).isPositive();
         }
         cluster.kill(3);
         assertThatThrownBy(
                 () -> get(ClusterOperations.of(client.admin()).rebuildReplica(orders, 1)))
-            .hasMessageContaining("only 1 of 3 replicas would have everything");
+            .hasMessageContaining("only 1 of 3 replicas are in sync");
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
         load.verify(client);
@@ -341,7 +340,7 @@ class RecoveryIT {
     }
   }
 
-  private static long filesAside(EmbeddedCluster cluster, int broker, String topic)
+  private static long quarantinedFiles(EmbeddedCluster cluster, int broker, String topic)
       throws IOException {
     String id = cluster.broker(broker).metadata().state().topic(topic).id().toString();
     Path directory = cluster.dataDirectory(broker).resolve("topics").resolve(id + "-0");

@@ -33,10 +33,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * Replicas whose files lie: an older copy, an empty directory, a new one under an old id. None may
- * vote or acknowledge before it has what it lost.
- */
+/** Checks that a replica with stale, missing or wiped files neither votes nor acknowledges entries until it is repaired or replaced. */
 @Timeout(180)
 class ReplicaSafetyIT {
 
@@ -63,11 +60,9 @@ class ReplicaSafetyIT {
     cluster.close();
   }
 
-  /**
-   * Without AppendEntriesGuard, JRaft answers "stored" for the entries that broker 3 has otherwise.
-   */
+  /** Without AppendEntriesGuard, JRaft would acknowledge entries that differ on broker 3. */
   @Test
-  void aReplicaWithOtherCommittedEntriesStopsInsteadOfAcknowledging() throws Exception {
+  void divergedReplicaStopsInsteadOfAcknowledging() throws Exception {
     produce("before", 5);
     stopAll(1, 2, 3);
     Path copy = directory.resolve("copy");
@@ -77,18 +72,17 @@ class ReplicaSafetyIT {
     startAll(1, 2, 3);
     produce("committed on all", 20);
     stopAll(1, 2);
-    // Every hand-over and every try of the last one alone raises the term.
+    // Leadership transfers and failed elections raise the term.
     long termSeen = replicaOf(3).getTerm() + 1;
     cluster.stop(3);
 
-    // Two brokers forget what they acknowledged: more than Raft can bear, so only detection is
-    // left.
+    // Roll back two brokers. Raft cannot tolerate this, but the broker must detect it.
     for (int id : List.of(1, 2)) {
       deleteTree(cluster.dataDirectory(id));
       copyTree(copy.resolve("broker-" + id), cluster.dataDirectory(id));
     }
-    // Terms are what tells histories apart: few entries until theirs is above all that broker 3
-    // knows, then more than it has.
+    // Histories are distinguished by term. Raise the term above broker 3's, then write more entries
+    // than it has.
     int lives = 0;
     for (long term = 0; term <= termSeen; lives++) {
       startAll(1, 2);
@@ -102,12 +96,12 @@ class ReplicaSafetyIT {
     awaitLeader();
     cluster.start(3);
 
-    // It is completed from the others, and what it had otherwise is kept beside its log.
+    // Broker 3 resyncs and quarantines its divergent entries.
     long end = produce("goes on", 3).offset();
     assertThat(end).isEqualTo(5 + lives + 30 + 3 - 1);
-    ReplicaStatus refilled = awaitRefilled(3);
-    assertThat(refilled.getRecovery())
-        .contains("was refilled: divergence")
+    ReplicaStatus repaired = awaitRepaired(3);
+    assertThat(repaired.getRecovery())
+        .contains("repaired after: divergence")
         .contains("is committed here in term");
     cluster.await("the others' records", WAIT_MILLIS, () -> replicaOf(3).getLogEnd() == end + 1);
     try (Stream<Path> files = Files.walk(partitionDirectory(3))) {
@@ -115,16 +109,14 @@ class ReplicaSafetyIT {
     }
   }
 
-  /**
-   * Broker 3 is away and has nothing new: with broker 2 it could elect a leader without records.
-   */
+  /** Broker 3 is outdated. With broker 2's vote it would become a leader that lacks records. */
   @Test
-  void aReplicaWithoutItsDirectoryDoesNotVoteUntilItIsCompleted() throws Exception {
+  void replicaWithoutDirectoryDoesNotVoteUntilResynced() throws Exception {
     withoutItsFiles(EmptyBy.DIRECTORY);
   }
 
   @Test
-  void aReplicaWithoutItsSegmentsDoesNotVoteUntilItIsCompleted() throws Exception {
+  void replicaWithoutSegmentsDoesNotVoteUntilResynced() throws Exception {
     withoutItsFiles(EmptyBy.SEGMENTS);
   }
 
@@ -150,25 +142,25 @@ class ReplicaSafetyIT {
     ReplicaStatus lost = awaitHealth(2, ReplicaHealth.HEALTH_NO_VOTE);
     assertThat(lost.getReason())
         .contains(
-            how == EmptyBy.DIRECTORY ? "directory was missing or empty" : "no segment is left");
+            how == EmptyBy.DIRECTORY ? "directory or its identity file was missing" : "no segment is left");
     cluster.await(
-        "refill that waits for broker 1",
+        "resync waiting for broker 1",
         WAIT_MILLIS,
         () -> replicaOf(2).getRefill().getStep().contains("broker 1"));
     assertThat(cluster.leaderOf(TOPIC, 0)).isZero();
 
     cluster.start(1);
-    awaitRefilled(2);
+    awaitRepaired(2);
     cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEnd() == end);
     produce("goes on", 5);
   }
 
-  /** Nobody knows what it voted for: it comes back under another name, and counts as that one. */
+  /** A replica whose vote is unknown must rejoin under a new peer id. */
   @Test
-  void aReplicaWithoutItsDirectoryAndVotesIsReplaced() throws Exception {
+  void replacesReplicaWithoutDirectoryAndHardState() throws Exception {
     long end = produce("some", 20).offset() + 1;
     cluster.stop(2);
-    loseDirectoryAndVotes(2);
+    loseDirectoryAndHardState(2);
     cluster.start(2);
     ReplicaStatus replaced = awaitReplaced(2);
     assertThat(replaced.getLogEnd()).isGreaterThanOrEqualTo(end);
@@ -176,17 +168,17 @@ class ReplicaSafetyIT {
     assertThat(produce("with its vote", 5).offset()).isEqualTo(end + 4);
   }
 
-  /** Brokers 1 and 2 acknowledged, 3 lacks it; without 1 nobody may go on. */
+  /** Only brokers 1 and 2 acknowledged the records, so the group must wait for broker 1. */
   @Test
-  void aReplicaWithoutDirectoryAndVotesWaitsForTheOtherThatAcknowledged() throws Exception {
+  void replacementWaitsForReplicaWithAcknowledgedRecords() throws Exception {
     produce("some", 5);
     cluster.stop(3);
     long end = produce("on two", 5).offset() + 1;
     stopAll(1, 2);
-    loseDirectoryAndVotes(2);
+    loseDirectoryAndHardState(2);
     startAll(2, 3);
     cluster.await(
-        "word of the lost replica",
+        "report of the lost replica",
         WAIT_MILLIS,
         () ->
             cluster.broker(2).replicaStatus().stream()
@@ -201,18 +193,17 @@ class ReplicaSafetyIT {
     cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEnd() == end + 5);
   }
 
-  /** The one that is left has no majority, and only people know that nobody has more than it. */
   @Test
-  void twoReplicasWithoutDirectoriesAndVotesAreReplacedWhenAnOperatorSaysSo() throws Exception {
+  void replacesLostMajorityOnlyOnOperatorRequest() throws Exception {
     long end = produce("on all", 20).offset() + 1;
     cluster.await("all records on broker 1", WAIT_MILLIS, () -> replicaOf(1).getLogEnd() == end);
     stopAll(1, 2, 3);
-    loseDirectoryAndVotes(2);
-    loseDirectoryAndVotes(3);
+    loseDirectoryAndHardState(2);
+    loseDirectoryAndHardState(3);
     startAll(1, 2, 3);
     for (int id : List.of(2, 3)) {
       cluster.await(
-          "word of the lost replica",
+          "report of the lost replica",
           WAIT_MILLIS,
           () ->
               cluster.broker(id).replicaStatus().stream()
@@ -242,23 +233,23 @@ class ReplicaSafetyIT {
         .allMatch(id -> cluster.broker(id).metadata().state().broker(1).port() == port);
   }
 
-  /** With its log and without its votes it could vote twice in one term. */
+  /** Such a replica could vote twice in one term. */
   @Test
-  void aReplicaThatForgotItsVotesDoesNotStart() throws Exception {
+  void replicaWithoutHardStateDoesNotStart() throws Exception {
     long end = produce("some", 20).offset() + 1;
     cluster.stop(2);
     Path kept = partitionDirectory(2);
-    loseVotes(2);
+    loseHardState(2);
     cluster.start(2);
     cluster.await(
-        "word of the lost votes",
+        "report of the missing hard state",
         WAIT_MILLIS,
         () ->
             cluster.broker(2).replicaStatus().stream()
                 .anyMatch(
                     r ->
                         isOfTopic(r)
-                            && r.getReason().contains("move " + kept + " away, and start it")));
+                            && r.getReason().contains("move " + kept + " away and restart")));
     cluster.stop(2);
     deleteTree(kept);
     cluster.start(2);
@@ -266,12 +257,12 @@ class ReplicaSafetyIT {
     assertThat(produce("goes on", 1).offset()).isEqualTo(end);
   }
 
-  private void loseDirectoryAndVotes(int broker) throws IOException {
-    loseVotes(broker);
+  private void loseDirectoryAndHardState(int broker) throws IOException {
+    loseHardState(broker);
     deleteTree(partitionDirectory(broker));
   }
 
-  private void loseVotes(int broker) throws IOException {
+  private void loseHardState(int broker) throws IOException {
     Path lost = partitionDirectory(broker);
     try (HardStateStore votes =
         HardStateStore.open(
@@ -293,9 +284,9 @@ class ReplicaSafetyIT {
                 && !replica.getReplica().endsWith(":0"));
   }
 
-  /** Broker 2 acknowledged; wiped, it must not help to elect a leader without those records. */
+  /** A wiped broker must not help to elect a leader that lacks the records it acknowledged. */
   @Test
-  void aWipedBrokerUnderItsOldIdCanNeitherVoteNorJoin() throws Exception {
+  void wipedBrokerWithOldIdCannotVoteOrJoin() throws Exception {
     produce("some", 5);
     cluster.stop(2);
     deleteTree(cluster.dataDirectory(2));
@@ -304,7 +295,7 @@ class ReplicaSafetyIT {
     cluster.start(2);
     cluster.stop(1);
 
-    // One good broker and one wiped: no majority, neither for the partition nor for the metadata.
+    // One intact and one wiped broker are not a majority in any group.
     assertThat(cluster.broker(3).knowsPeer(2)).isFalse();
     cluster.await("step-down of broker 3", WAIT_MILLIS, () -> !cluster.broker(3).leadsMetadata());
     assertThat(cluster.broker(2).metadataLeader()).isZero();
@@ -317,8 +308,6 @@ class ReplicaSafetyIT {
         .containsExactly("meta");
   }
 
-  // ----------------------------------------------------------------------------------------
-  // helpers
 
   private MillraceClient connect() {
     return MillraceClient.connect(
@@ -355,11 +344,11 @@ class ReplicaSafetyIT {
     return replica.getTopic().equals(TOPIC);
   }
 
-  private ReplicaStatus awaitRefilled(int broker) {
+  private ReplicaStatus awaitRepaired(int broker) {
     return awaitHealth(
         broker,
         ReplicaHealth.HEALTH_OK,
-        replica -> isOfTopic(replica) && replica.getRecovery().contains("was refilled"));
+        replica -> isOfTopic(replica) && replica.getRecovery().contains("repaired after"));
   }
 
   private ReplicaStatus awaitHealth(int broker, ReplicaHealth health) {

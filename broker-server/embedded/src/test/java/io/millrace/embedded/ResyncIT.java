@@ -12,42 +12,36 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/**
- * Replicas that lost a part of what they acknowledged get it back from the others, by themselves,
- * and do not vote before.
- */
+/** Checks that replicas restore lost entries automatically and do not vote until they have. */
 @Timeout(240)
 class ResyncIT extends DiskFaultCluster {
 
-  private static final long SEED = Long.getLong("millrace.refillSeed", System.nanoTime());
+  private static final long SEED = Long.getLong("millrace.resyncSeed", System.nanoTime());
 
   ResyncIT() {
     super(SEED);
   }
 
-  // ---------------------------------------------------------------------------------- damaged
-  // files
 
   @Test
-  void aFlippedBitBelowTheSyncMark() throws Exception {
+  void repairsCorruptionBelowRecoveryPoint() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
-    // A start reads only what stands behind the newest checkpoint.
+    // Startup verifies only the end of the log.
     Path last = segments(3).get(segments(3).size() - 1);
     disks.get(3).flip(last, disks.get(3).content(last).length - 1, 2);
     cluster.start(3);
 
-    ReplicaStatus repaired = awaitRefilled(3);
-    assertThat(repaired.getRecovery()).contains("was refilled: damaged log");
-    assertThat(asideFiles(3)).as("the damaged segment is kept").isNotEmpty();
+    ReplicaStatus repaired = awaitRepaired(3);
+    assertThat(repaired.getRecovery()).contains("repaired after: corrupt log");
+    assertThat(asideFiles(3)).as("the corrupt segment is quarantined").isNotEmpty();
     produce(50);
     assertWhole();
   }
 
-  /** In a closed segment of a running broker, which nobody reads: the scrub finds it. */
   @Test
-  void aFlippedBitThatNobodyReads() throws Exception {
+  void scrubberFindsCorruptionInUnreadSegment() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS, 200);
     produce(300);
     int leader = leader();
@@ -55,38 +49,38 @@ class ResyncIT extends DiskFaultCluster {
     byte[] before = disks.get(leader).content(closed);
     disks.get(leader).flip(closed, 30_000, 5);
 
-    ReplicaStatus repaired = awaitRefilled(leader);
-    assertThat(repaired.getRecovery()).contains("was refilled: damaged log");
+    ReplicaStatus repaired = awaitRepaired(leader);
+    assertThat(repaired.getRecovery()).contains("repaired after: corrupt log");
     assertThat(disks.get(leader).content(segments(leader).get(0))).isEqualTo(before);
     produce(50);
     assertWhole();
   }
 
-  /** The leader sends what is on its disk; whoever reads it tells it so, and reads on elsewhere. */
+  /** The leader sends unverified bytes. The reader reports the bad checksum and retries. */
   @Test
-  void aFlippedBitThatAReaderMeets() throws Exception {
+  void repairsCorruptionReportedByReader() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     int leader = leader();
     disks.get(leader).flip(segments(leader).get(0), 30_000, 5);
     readAll();
-    assertThat(awaitRefilled(leader).getRecovery()).contains("was refilled: damaged log");
+    assertThat(awaitRepaired(leader).getRecovery()).contains("repaired after: corrupt log");
     assertWhole();
   }
 
   @Test
-  void lostSegments() throws Exception {
+  void restoresLostSegments() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
     segments(3).forEach(disks.get(3)::lose);
     cluster.start(3);
-    assertThat(awaitRefilled(3).getRecovery()).contains("no segment is left");
+    assertThat(awaitRepaired(3).getRecovery()).contains("no segment is left");
     assertWhole();
   }
 
   @Test
-  void aLostDirectory() throws Exception {
+  void restoresLostDirectory() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(3);
@@ -97,12 +91,12 @@ class ResyncIT extends DiskFaultCluster {
       }
     }
     cluster.start(3);
-    assertThat(awaitRefilled(3).getRecovery()).contains("directory was missing or empty");
+    assertThat(awaitRepaired(3).getRecovery()).contains("directory or its identity file was missing");
     assertWhole();
   }
 
   @Test
-  void aDirectoryLostWhileTheBrokerRuns() throws Exception {
+  void restoresDirectoryLostWhileRunning() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(100);
     Path lost = replicaDirectory(3);
@@ -112,18 +106,18 @@ class ResyncIT extends DiskFaultCluster {
       }
     }
     disks.get(3).delete(lost);
-    produce(200); // More than a segment, and the next one has no place.
+    produce(200); // Forces a segment roll, which fails.
 
-    assertThat(awaitRefilled(3).getRecovery()).contains("no segment is left");
+    assertThat(awaitRepaired(3).getRecovery()).contains("no segment is left");
     cluster.stop(3);
     cluster.start(3);
     awaitAllOk();
     assertWhole();
   }
 
-  /** With the other acknowledging replica away: unavailable, not lost, and back when it returns. */
+  /** The partition is unavailable until the other replica returns, but loses nothing. */
   @Test
-  void damageWhileAnotherReplicaIsAway() throws Exception {
+  void corruptTailWaitsForUnavailableReplica() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
     cluster.stop(2);
@@ -132,29 +126,28 @@ class ResyncIT extends DiskFaultCluster {
     disks.get(3).flip(first, 5000, 4);
     Path last = segments(3).get(segments(3).size() - 1);
     disks.get(3).flip(last, disks.get(3).content(last).length - 1, 2);
-    cluster.await("step-down of the last one", WAIT_MILLIS, () -> !leads(1));
+    cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
     cluster.start(3);
 
     cluster.await(
-        "refill that says what it waits for",
+        "waiting repair",
         WAIT_MILLIS,
         () ->
             replicas(3).stream()
                 .anyMatch(
                     r ->
                         r.getHealth() == ReplicaHealth.HEALTH_DAMAGED
-                            && r.getRefill().getStep().startsWith("waits")));
-    assertThat(leads(1) || leads(3)).as("a leader of one").isFalse();
+                            && r.getRefill().getStep().startsWith("waiting")));
+    assertThat(leads(1) || leads(3)).as("a leader without a quorum").isFalse();
 
     cluster.start(2);
-    awaitRefilled(3);
+    awaitRepaired(3);
     produce(20);
     assertWhole();
   }
 
-  /** Killed at any moment of its refill, again and again, a replica comes back by itself. */
   @Test
-  void killedWhileItIsRefilled() throws Exception {
+  void survivesRepeatedCrashesDuringResync() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(400);
     cluster.kill(3);
@@ -162,12 +155,12 @@ class ResyncIT extends DiskFaultCluster {
     Path last = segments(3).get(segments(3).size() - 1);
     disks.get(3).flip(last, disks.get(3).content(last).length - 1, 2);
     for (int round = 0; round < 12; round++) {
-      // A start alone takes some hundred operations, a refill some hundred more.
+      // Startup and resync each take a few hundred disk operations.
       disks.get(3).killAfter(20 + random.nextInt(400));
       try {
         cluster.start(3);
         cluster.await(
-            "death of the disk, or the end of the refill",
+            "simulated crash or completed resync",
             WAIT_MILLIS,
             () ->
                 disks.get(3).isDead()
@@ -175,7 +168,7 @@ class ResyncIT extends DiskFaultCluster {
                         .anyMatch(
                             r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0));
       } catch (IOException died) {
-        assertThat(disks.get(3).isDead()).as("died of something else: " + died).isTrue();
+        assertThat(disks.get(3).isDead()).as("unexpected failure: " + died).isTrue();
       }
       if (cluster.isRunning(3)) {
         cluster.kill(3);
@@ -189,14 +182,10 @@ class ResyncIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  // ------------------------------------------------------------------------- power loss under "os"
 
-  /**
-   * An entry is on A and B, C is behind. A is away, B loses power and with it the entry: B and C
-   * must not elect a leader without it (design review A1).
-   */
+  /** An entry is stored on A and B. While A is down, B loses it in a power failure. B and C must not elect a leader without it. */
   @Test
-  void whoLostItsTailDoesNotHelpToForgetIt() throws Exception {
+  void replicaThatLostItsTailDoesNotVote() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(20);
     int c = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
@@ -229,9 +218,8 @@ class ResyncIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  /** Nobody knows then how the last run ended, so it may have ended like that. */
   @Test
-  void aDamagedNoteOfTheLastRunIsTakenForALossOfPower() throws Exception {
+  void treatsCorruptLastRunFileAsPowerLoss() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);
     cluster.stop(3);
@@ -239,8 +227,8 @@ class ResyncIT extends DiskFaultCluster {
     disks.get(3).flip(lastRun, disks.get(3).content(lastRun).length / 2, 3);
     produce(20);
     cluster.start(3);
-    assertThat(awaitRefilled(3).getRecovery()).contains("the machine went down");
-    // It is written anew when all is recovered, so the next start knows again.
+    assertThat(awaitRepaired(3).getRecovery()).contains("the machine went down");
+    // The file is rewritten once all replicas have been checked.
     cluster.await(
         "boot id in last-run",
         WAIT_MILLIS,
@@ -251,13 +239,13 @@ class ResyncIT extends DiskFaultCluster {
         .contains("clean=true");
     cluster.start(3);
     awaitAllOk();
-    assertThat(replicas(3)).allMatch(r -> !r.getRecovery().contains("was refilled"));
+    assertThat(replicas(3)).allMatch(r -> !r.getRecovery().contains("repaired after"));
     assertWhole();
   }
 
-  /** No replica may vote, so none can lead: what is left of all logs together decides. */
+  /** No replica may vote, so the replicas must compare their logs without a leader. */
   @Test
-  void whenAllLostPowerTheNewestLogDecides() throws Exception {
+  void mostUpToDateLogWinsAfterTotalPowerLoss() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);
     disks.values().forEach(SimulatedDisk::kill);
@@ -272,7 +260,7 @@ class ResyncIT extends DiskFaultCluster {
     for (int id : cluster.ids()) {
       assertThat(replicas(id)).allMatch(r -> r.getRecovery().contains("the machine went down"));
     }
-    // More than a majority lost power: the end may be missing, but nothing before it.
+    // With fsync=os, a suffix of the acknowledged records may be lost.
     long end = replicas(1).get(0).getLogEnd();
     acknowledged.tailMap(end, true).clear();
     produce(20);

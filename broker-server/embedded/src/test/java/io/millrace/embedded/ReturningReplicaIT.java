@@ -15,23 +15,19 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/**
- * Replicas that come back with less than the others have, under load: each is equal to them byte
- * for byte afterwards, and has never more than two copies on its disk.
- */
+/** Resyncs returning replicas under load. Each must end up identical to its peers and never hold more than two copies of the log. */
 @Timeout(180)
 class ReturningReplicaIT extends DiskFaultCluster {
 
-  private static final long SEED = Long.getLong("millrace.refillSeed", System.nanoTime());
+  private static final long SEED = Long.getLong("millrace.resyncSeed", System.nanoTime());
   private static final TopicPartition PARTITION = new TopicPartition(TOPIC, 0);
 
   ReturningReplicaIT() {
     super(SEED);
   }
 
-  /** What it needs next has left the logs of the others. */
   @Test
-  void aFollowerThatTheLogStartHasPassed() throws Exception {
+  void resyncsFollowerOvertakenByRetention() throws Exception {
     start(FsyncPolicy.ALWAYS);
     produce(200);
     int away = leader() == 3 ? 2 : 3;
@@ -44,7 +40,7 @@ class ReturningReplicaIT extends DiskFaultCluster {
     }
     for (int id : cluster.ids()) {
       if (id != away) {
-        await(id, "log that begins behind entry " + last, r -> r.getFirstIndex() > last + 1);
+        await(id, "log that starts after entry " + last, r -> r.getFirstIndex() > last + 1);
       }
     }
     String addressBefore;
@@ -57,14 +53,14 @@ class ReturningReplicaIT extends DiskFaultCluster {
               away,
               r ->
                   r.getHealth() == ReplicaHealth.HEALTH_OK
-                      && r.getRecovery().contains("was refilled"));
+                      && r.getRecovery().contains("repaired after"));
       assertThat(peak).isLessThanOrEqualTo(held + bytesOn(leader()) + SEGMENT_BYTES);
       load.stop(cluster);
       assertThat(load.failures()).isEmpty();
     }
     awaitEqualEnds();
 
-    // The same broker once more, at another address, which the others learn from itself.
+    // Restart the broker at a new address, which it announces itself.
     cluster.stop(away);
     produce(20);
     cluster.start(away);
@@ -74,9 +70,9 @@ class ReturningReplicaIT extends DiskFaultCluster {
     assertSameEntries();
   }
 
-  /** It starts first and alone, at an address that nobody knows, and founds nothing. */
+  /** The wiped broker starts alone at an unknown address and must not form a new cluster. */
   @Test
-  void aWipedBrokerThatStartsFirst() throws Exception {
+  void resyncsWipedBrokerThatStartsFirst() throws Exception {
     start(FsyncPolicy.ALWAYS);
     produce(300);
     cluster.ids().forEach(cluster::kill);
@@ -109,11 +105,11 @@ class ReturningReplicaIT extends DiskFaultCluster {
     assertSameEntries();
   }
 
-  /** The most that all files of the replica had together until it was as it should be. */
+  /** Waits for the condition and returns the replica's peak disk usage. */
   private long peakUntil(int broker, Predicate<ReplicaStatus> condition) {
     long[] peak = new long[1];
     cluster.await(
-        "sound replica on broker " + broker,
+        "healthy replica on broker " + broker,
         WAIT_MILLIS,
         () -> {
           peak[0] = Math.max(peak[0], bytesOn(broker));
@@ -122,7 +118,7 @@ class ReturningReplicaIT extends DiskFaultCluster {
     return peak[0];
   }
 
-  /** What was set aside, and what waits to be deleted, too. */
+  /** Includes quarantined files and files awaiting deletion. */
   private long bytesOn(int broker) {
     Path topics = cluster.dataDirectory(broker).resolve("topics");
     return disks.get(broker).allContent().entrySet().stream()

@@ -17,10 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * Groups that are stopped while their requests are under way; many, so that some always are. The
- * connections serve all groups, so the end of one must not be theirs.
- */
+/** Stops many Raft groups with requests in flight. Their shared peer connections must stay open. */
 @Timeout(180)
 class TopicDeletionIT {
 
@@ -47,7 +44,7 @@ class TopicDeletionIT {
   }
 
   @Test
-  void noConnectionIsLostWhenManyGroupsStop() throws Exception {
+  void keepsConnectionsWhenManyGroupsStop() throws Exception {
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
       cluster.await(
           "all brokers connected",
@@ -62,7 +59,7 @@ class TopicDeletionIT {
             .createTopic(TopicSpec.of(topic, PARTITIONS, 3))
             .get(WAIT_MILLIS, TimeUnit.MILLISECONDS);
         client.admin().deleteTopic(topic).get(WAIT_MILLIS, TimeUnit.MILLISECONDS);
-        cluster.await("the end of all replicas of " + topic, WAIT_MILLIS, this::onlyMetadataIsLeft);
+        cluster.await("removal of all replicas of " + topic, WAIT_MILLIS, this::onlyMetadataIsLeft);
       }
 
       assertThat(accepted(client)).as("connections that brokers accepted").isEqualTo(before);

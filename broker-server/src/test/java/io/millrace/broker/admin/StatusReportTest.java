@@ -19,7 +19,7 @@ class StatusReportTest {
   }
 
   @Test
-  void theTimeUntilRetentionOvertakesIsThereOfEachGroupAndOfTheFirst() {
+  void reportsRetentionHeadroomPerGroupAndMinimum() {
     List<Gauge> gauges = retention(Map.of("billing", 5_000L, "audit", 700L));
     assertThat(gauges)
         .extracting(Gauge::getName, Gauge::getUsed)
@@ -30,7 +30,7 @@ class StatusReportTest {
   }
 
   @Test
-  void itIsThereFromTheFirstStartAndBoundedWhateverTheNumberOfGroups() {
+  void retentionGaugesAreAlwaysPresentAndBounded() {
     assertThat(retention(Map.of()))
         .singleElement()
         .satisfies(gauge -> assertThat(gauge.getUsed()).isEqualTo(-1));

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Classes of this class path loaded once more, as at the start of a process. */
+/** Reloads classes in a new class loader, so that their static initializers run again. */
 public final class FreshClasses {
 
   private FreshClasses() {}

@@ -9,12 +9,9 @@ import org.junit.jupiter.api.Test;
 
 class JRaftBuffersTest {
 
-  /**
-   * JRaft's cache has no limit for what comes back on another thread than the one that took it. It
-   * reads its setting when its classes load, so they are loaded anew, as at a broker's start.
-   */
+  /** JRaft's pool is unbounded for buffers released on another thread. The setting that disables it is read during class initialization, so this test reloads the classes. */
   @Test
-  void buffersOfEntriesAreNotKept() throws Exception {
+  void disablesEntryBufferPool() throws Exception {
     try (URLClassLoader loader = FreshClasses.loader()) {
       loader.loadClass(JRaftRuntime.class.getName()).getMethod("ensureStarted").invoke(null);
       Class<?> buffers = loader.loadClass(ByteBufferCollector.class.getName());

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 
 class NodeOptionsFactoryTest {
 
-  /** Set for each replica, because they are its own parts. */
+  /** Options that each replica sets itself. */
   private static final Set<String> PER_REPLICA =
       Set.of("ServiceFactory", "Fsm", "InitialConf", "LogUri", "RaftMetaUri", "SnapshotUri");
 
@@ -77,7 +77,7 @@ class NodeOptionsFactoryTest {
           "SyncMeta");
 
   @Test
-  void everyOptionOfJRaftIsDecidedHere() {
+  void setsEveryJRaftOption() {
     Set<String> node = new TreeSet<>(setters(NodeOptions.class));
     node.addAll(setters(RpcOptions.class));
     node.removeAll(PER_REPLICA);
@@ -86,7 +86,7 @@ class NodeOptionsFactoryTest {
   }
 
   @Test
-  void heartbeatsAndElectionFollowTheSetting() {
+  void derivesTimersFromElectionTimeout() {
     JRaftRuntime.ensureStarted();
     GroupNodeOptions options = new GroupNodeOptions("g", null, Configuration::new, r -> {});
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));

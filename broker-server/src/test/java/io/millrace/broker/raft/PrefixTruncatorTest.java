@@ -38,7 +38,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The order in which a log lets go of its begin, with JRaft's part played by the test. */
+/** Tests the order of prefix truncation steps against a fake JRaft node. */
 @Timeout(30)
 class PrefixTruncatorTest {
 
@@ -56,7 +56,7 @@ class PrefixTruncatorTest {
   private FakeNode node;
   private int agains;
 
-  /** Does what SnapshotExecutorImpl and LogManagerImpl do; its log thread runs when told. */
+  /** Mimics SnapshotExecutorImpl and LogManagerImpl. The test runs its log thread explicitly. */
   private final class FakeNode extends NodeImpl {
     long applied;
     long lastSnapshot;
@@ -221,7 +221,7 @@ class PrefixTruncatorTest {
     log.close();
   }
 
-  /** Three to a segment, one record each. */
+  /** Appends single-record entries, three per segment. */
   private void append(int count) throws IOException {
     for (int i = 0; i < count; i++) {
       log.append(
@@ -235,7 +235,7 @@ class PrefixTruncatorTest {
     release.advance(node, logStart, lastToGo, node.applied, NO_DELAY, () -> agains++);
   }
 
-  /** As the driver does: another look whenever one can do more. */
+  /** Repeats truncation while it makes progress, as RetentionManager does. */
   private void passUntilQuiet(long logStart) throws IOException {
     int seen;
     do {
@@ -246,7 +246,7 @@ class PrefixTruncatorTest {
   }
 
   @Test
-  void jraftKeepsExactlyWhatTheFilesKeep() throws IOException {
+  void jraftFirstIndexMatchesFiles() throws IOException {
     append(14);
     passUntilQuiet(7);
     assertThat(log.firstIndex()).isEqualTo(7);
@@ -266,7 +266,7 @@ class PrefixTruncatorTest {
   }
 
   @Test
-  void anIdleLogIsEmptied() throws IOException {
+  void emptiesIdleLog() throws IOException {
     append(5);
     passUntilQuiet(5);
     assertThat(log.firstIndex()).isEqualTo(6);
@@ -278,24 +278,22 @@ class PrefixTruncatorTest {
     assertThat(node.asked).isEqualTo(asked);
   }
 
-  /**
-   * Each question is an event in the ring of that thread; a full ring makes JRaft refuse entries.
-   */
+  /** Repeated requests would fill the log thread's ring buffer and make JRaft reject appends. */
   @Test
-  void aBusyLogThreadIsNotAskedAgain() throws IOException {
+  void doesNotRepeatPendingRequest() throws IOException {
     append(14);
     for (int i = 0; i < 50; i++) {
       pass(7);
     }
     assertThat(node.asked).isEqualTo(2);
-    assertThat(log.firstIndex()).as("not before JRaft knows").isEqualTo(1);
+    assertThat(log.firstIndex()).as("segments stay until JRaft has truncated").isEqualTo(1);
     node.logThreadRuns();
     pass(7);
     assertThat(log.firstIndex()).isEqualTo(7);
   }
 
   @Test
-  void nothingAboveWhatIsAppliedOrCheckpointedGoes() throws IOException {
+  void keepsUnappliedAndUncheckpointedEntries() throws IOException {
     append(14);
     node.applied = 4;
     passUntilQuiet(12);
@@ -307,9 +305,9 @@ class PrefixTruncatorTest {
     assertThat(checkpoints.oldestIndex()).isGreaterThanOrEqualTo(12);
   }
 
-  /** JRaft begins with the checkpoint then, and can save no snapshot below it. */
+  /** After a restart, JRaft cannot save a snapshot below the checkpoint. */
   @Test
-  void afterARestartJRaftLetsGoOfMoreThanTheFilesDo() throws IOException {
+  void jraftMayTruncateFurtherThanFilesAfterRestart() throws IOException {
     append(14);
     Checkpoint checkpoint =
         Checkpoint.newBuilder()
@@ -332,9 +330,9 @@ class PrefixTruncatorTest {
   }
 
   @Test
-  void anEntryThatIsAppliedAndNotYetWrittenIsWaitedFor() throws IOException {
+  void waitsForAppliedEntryToBeWritten() throws IOException {
     append(6);
-    node.applied = 9; // By the others' disks.
+    node.applied = 9; // Committed by the other replicas.
     passUntilQuiet(6);
     assertThat(log.firstIndex()).isEqualTo(1);
     assertThat(checkpoints.newestIndex()).isZero();
@@ -344,7 +342,7 @@ class PrefixTruncatorTest {
   }
 
   @Test
-  void aReleaseThatEndedDoesNothing() throws IOException {
+  void doesNothingAfterStop() throws IOException {
     append(14);
     release.stop();
     passUntilQuiet(12);

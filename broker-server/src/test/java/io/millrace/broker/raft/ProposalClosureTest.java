@@ -14,9 +14,9 @@ class ProposalClosureTest {
   private final StateMachineBridge.ProposalClosure closure =
       new StateMachineBridge.ProposalClosure(failures::add);
 
-  /** Were it unknown, its producer would wait for an outcome that never comes. */
+  /** With an unknown outcome, the producer would wait for an entry that does not exist. */
   @Test
-  void whatAFullQueueRefusesIsCertainlyNotAppended() {
+  void fullQueueMeansNotAppended() {
     closure.run(new Status(RaftError.EBUSY, "Node is busy, has too many tasks"));
 
     assertThat(failures)
@@ -24,7 +24,7 @@ class ProposalClosureTest {
   }
 
   @Test
-  void whatALeaderHadWhenItSteppedDownMayBeCommittedByTheNext() {
+  void stepDownMeansUnknownOutcome() {
     closure.run(new Status(RaftError.EPERM, "Leader stepped down"));
 
     assertThat(failures).containsExactly(new ProposalFailure(false, "Leader stepped down"));

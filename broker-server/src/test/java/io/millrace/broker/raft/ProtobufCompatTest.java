@@ -20,10 +20,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/**
- * JRaft's generated code is older than the protobuf runtime here, and between the two lie versions
- * on which it fails at the first parse. Every message type goes through serialisation and parsing.
- */
+/** Round-trips every JRaft message type. JRaft's generated code is old, and some protobuf runtimes reject it at the first parse. */
 class ProtobufCompatTest {
 
   private static final List<FileDescriptor> FILES =
@@ -46,7 +43,7 @@ class ProtobufCompatTest {
           LocalFileMetaOutter.class);
 
   @Test
-  void everyMessageTypeSurvivesTheWire() throws Exception {
+  void roundTripsEveryMessageType() throws Exception {
     List<String> seen = new ArrayList<>();
     for (FileDescriptor file : FILES) {
       for (Descriptor type : file.getMessageTypes()) {

@@ -13,7 +13,7 @@ class ReplicationWindowTest {
   private static final long MIB = 1 << 20;
 
   @Example
-  void fewGroupsHaveAllThatIsUseful() {
+  void fewGroupsGetTheMaximumWindow() {
     assertThat(ReplicationWindow.of(512 * MIB, 4, 2)).isEqualTo(new ReplicationWindow(16, 1 << 20));
     assertThat(ReplicationWindow.of(512 * MIB, 0, 1)).isEqualTo(new ReplicationWindow(16, 1 << 20));
   }
@@ -26,7 +26,7 @@ class ReplicationWindowTest {
   }
 
   @Property
-  void togetherTheyStayInIt(
+  void combinedWindowsStayWithinBudget(
       @ForAll @LongRange(min = 64 * MIB, max = 4096 * MIB) long heap,
       @ForAll @IntRange(max = 400) int led,
       @ForAll @IntRange(min = 1, max = 4) int followers) {

@@ -17,11 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/**
- * JRaft's stock transport (Bolt), its serialiser (Hessian) and the old Netty that Bolt brings are
- * not on the class path: they would be a second, unauthenticated way in, and code that deserialises
- * what strangers send. That JRaft runs without them is what every test with a broker shows.
- */
+/** Checks that JRaft's stock transport (Bolt, Hessian and an old Netty) is absent from the classpath. It would add an unauthenticated endpoint that deserializes untrusted input. */
 class StockTransportTest {
 
   private static final List<String> UNWANTED =
@@ -38,7 +34,7 @@ class StockTransportTest {
   }
 
   @Test
-  void noJarHoldsThem() throws IOException {
+  void noJarContainsStockTransport() throws IOException {
     List<String> found = new ArrayList<>();
     boolean jraft = false;
     for (Path entry : classPath()) {
@@ -58,7 +54,7 @@ class StockTransportTest {
       }
     }
     assertThat(found).isEmpty();
-    // Else the walk has looked at something else than the class path of the broker.
+    // Confirms that the scan covered the broker's classpath.
     assertThat(jraft).isTrue();
   }
 
@@ -71,13 +67,13 @@ class StockTransportTest {
         "com.caucho.hessian.io.HessianInput",
         "com.caucho.hessian.io.Hessian2Input"
       })
-  void theirClassesCannotBeLoaded(String name) {
+  void stockTransportClassesCannotBeLoaded(String name) {
     assertThatThrownBy(() -> Class.forName(name)).isInstanceOf(ClassNotFoundException.class);
   }
 
-  /** Bolt's netty-all 4.1.42 would show as parts of another version, or as a second Netty. */
+  /** Bolt would bring in netty-all 4.1.42. */
   @Test
-  void thereIsOneNetty() throws IOException {
+  void classpathHasOneNettyVersion() throws IOException {
     assertThat(Version.identify().values())
         .isNotEmpty()
         .extracting(Version::artifactVersion)
@@ -97,7 +93,7 @@ class StockTransportTest {
   }
 
   @Test
-  void jraftTalksThroughOurs() {
+  void jraftUsesPeerTransport() {
     JRaftRuntime.ensureStarted();
     assertThat(RpcFactoryHelper.rpcFactory()).isInstanceOf(PeerRpcFactory.class);
   }

@@ -14,7 +14,7 @@ class RetentionManagerTest {
       TopicSettings.newBuilder().setRetentionBytes(1000).build();
 
   @Test
-  void filesWaitUnlessTooMuchWaits() {
+  void limitsBytesAwaitingDeletion() {
     assertThat(RetentionManager.delayFor(UNLIMITED, 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, Long.MAX_VALUE));
     assertThat(RetentionManager.delayFor(LIMITED, 60_000, Level.NORMAL))
@@ -23,7 +23,7 @@ class RetentionManagerTest {
             RetentionManager.delayFor(
                 UNLIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.NORMAL))
         .isEqualTo(new DeleteDelay(60_000, 200));
-    // The other one is the larger: settings are refused otherwise.
+    // Validation ensures that the retention size is the smaller limit.
     assertThat(
             RetentionManager.delayFor(
                 LIMITED.toBuilder().setMaxPartitionBytes(4000).build(), 60_000, Level.NORMAL))
@@ -31,7 +31,7 @@ class RetentionManagerTest {
   }
 
   @Test
-  void onAFullDiskNoFileWaits() {
+  void deletesPromptlyOnFullDisk() {
     for (Level level : new Level[] {Level.LOW, Level.CRITICAL}) {
       assertThat(RetentionManager.delayFor(UNLIMITED, 60_000, level))
           .isEqualTo(new DeleteDelay(60_000, 0));

@@ -220,7 +220,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
       } else {
         rows.add(
             replica.broker(),
-            "waits",
+            "waiting",
             plan.getDamagedList().stream().map(PartitionSalvageCommand::text).toList(),
             plan.getKeptNextOffset(),
             plan.getKnownNextOffset(),

@@ -230,7 +230,7 @@ final class ReassignCommand implements Callable<Integer> {
                             Set.copyOf(
                                 Reassignments.wanted(
                                     metadata, move.getTopic(), move.getPartition()))))
-            .map(move -> move.getTopic() + "/" + move.getPartition())
+            .map(move -> move.getTopic() + "-" + move.getPartition())
             .toList();
     if (!elsewhere.isEmpty()) {
       throw new CommandException(

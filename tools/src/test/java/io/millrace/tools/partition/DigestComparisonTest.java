@@ -22,14 +22,14 @@ class DigestComparisonTest {
   }
 
   @Test
-  void equalRunsAreEqual() {
+  void acceptsEqualRanges() {
     List<EntriesDigest> same = List.of(run(5, 10, "a"), run(10, 20, "b"));
     DigestComparison compared = DigestComparison.of(Map.of(1, same, 2, same, 3, same));
     assertThat(compared).isEqualTo(new DigestComparison(5, 20, null));
   }
 
   @Test
-  void theFirstRunThatDiffersIsNamedWithWhoHasWhat() {
+  void reportsFirstMismatchAndGroupsBrokers() {
     DigestComparison compared =
         DigestComparison.of(
             Map.of(
@@ -42,9 +42,9 @@ class DigestComparisonTest {
     assertThat(compared.comparedTo()).isEqualTo(20);
   }
 
-  /** Retention moves the begin of a log while it is read. */
+  /** Retention can advance the log start during a comparison. */
   @Test
-  void whatOneOfThemHasNoLongerIsNotCompared() {
+  void skipsRangesMissingOnAnyBroker() {
     DigestComparison compared =
         DigestComparison.of(
             Map.of(
@@ -54,7 +54,7 @@ class DigestComparisonTest {
   }
 
   @Test
-  void nothingInCommonIsNothingCompared() {
+  void comparesNothingWithoutCommonRange() {
     assertThat(DigestComparison.of(Map.of(1, List.of(run(5, 6, "a")), 2, List.of())))
         .isEqualTo(new DigestComparison(0, 0, null));
   }

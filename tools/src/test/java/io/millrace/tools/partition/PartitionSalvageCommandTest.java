@@ -14,7 +14,7 @@ class PartitionSalvageCommandTest {
       PartitionSalvageResponse.getDefaultInstance();
 
   @Test
-  void whoWaitedHasToTakeTheDecision() {
+  void requiresConfirmationFromEveryWaitingReplica() {
     Map<Integer, PartitionSalvageResponse> plans = Map.of(1, WAITS, 2, WAITS_NOT, 3, WAITS);
 
     assertThat(PartitionSalvageCommand.notAcceptedBy(plans, Map.of(1, WAITS, 3, WAITS))).isEmpty();

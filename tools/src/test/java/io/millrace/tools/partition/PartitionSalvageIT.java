@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The same entry rots on all replicas: only a person can decide to go on without it. */
+/** Corrupts the same entry on all replicas, so that only an operator can restore availability. */
 @Timeout(240)
 class PartitionSalvageIT {
 
@@ -39,7 +39,7 @@ class PartitionSalvageIT {
   private EmbeddedCluster cluster;
 
   @Test
-  void whatNobodyCanReadIsGivenUpOnlyWhenSomebodySaysSo() throws Exception {
+  void discardsUnrecoverableRecordsOnlyOnRequest() throws Exception {
     cluster =
         EmbeddedCluster.start(
             EmbeddedCluster.Options.of(3).withDirectory(directory).withScrubIntervalMillis(300));
@@ -47,27 +47,27 @@ class PartitionSalvageIT {
       assertThat(closing.ids()).hasSize(3);
       produce(RECORDS, true);
       cluster.await("equal logs", WAIT_MILLIS, this::hasEqualSegments);
-      assertThat(salvage(1).get("keptToOffset").isJsonNull()).as("nothing waits").isTrue();
+      assertThat(salvage(1).get("keptToOffset").isJsonNull()).as("no replica is waiting").isTrue();
 
       for (int id : cluster.ids()) {
         flip(segments(id).get(0), 30_000);
       }
-      cluster.await("three that wait", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
+      cluster.await("three waiting replicas", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
       JsonObject plan = salvage(0);
       long kept = plan.get("keptToOffset").getAsLong();
       assertThat(kept).isBetween(10L, 60L);
       assertThat(plan.get("lostOffsets").getAsString())
-          .isEqualTo(kept + " to " + (RECORDS - 1) + ", and what may have stood behind");
+          .isEqualTo(kept + " to " + (RECORDS - 1) + ", and possibly later offsets");
       assertThat(run("--accept-loss-from", Long.toString(kept + 1)).err())
-          .contains("only what is in front of offset " + kept)
+          .contains("only records before offset " + kept)
           .contains("nothing was changed");
       assertThat(waiting(salvage(0))).as("still").isEqualTo(3);
 
       TestTerminal.Finished executed = run("--accept-loss-from", Long.toString(kept));
       assertThat(executed.exitCode()).as(executed.err()).isZero();
-      cluster.await("sound replicas", WAIT_MILLIS, this::allSound);
+      cluster.await("healthy replicas", WAIT_MILLIS, this::allSound);
       assertThat(produce(1, false).get(0).offset())
-          .as("goes on behind what was kept")
+          .as("offsets continue after the kept records")
           .isEqualTo(kept);
       for (int id : cluster.ids()) {
         try (Stream<Path> files = Files.walk(cluster.dataDirectory(id).resolve("topics"))) {
@@ -79,12 +79,8 @@ class PartitionSalvageIT {
     }
   }
 
-  /**
-   * Whoever was told goes on with it, also after a restart, when at last all of them can see each
-   * other.
-   */
   @Test
-  void whatWasPermittedIsRememberedOverRestarts() throws Exception {
+  void permittedLossSurvivesRestarts() throws Exception {
     cluster =
         EmbeddedCluster.start(
             EmbeddedCluster.Options.of(3).withDirectory(directory).withScrubIntervalMillis(300));
@@ -95,7 +91,7 @@ class PartitionSalvageIT {
       for (int id : cluster.ids()) {
         flip(segments(id).get(0), 30_000);
       }
-      cluster.await("three that wait", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
+      cluster.await("three waiting replicas", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
       long kept = salvage(0).get("keptToOffset").getAsLong();
 
       cluster.isolate(2); // Clients still reach it.
@@ -112,12 +108,12 @@ class PartitionSalvageIT {
       }
       for (int id : List.of(1, 3)) {
         cluster.await(
-            "what was permitted, shown on broker " + id,
+            "permitted loss reported by broker " + id,
             WAIT_MILLIS,
-            () -> step(id).contains("(loss is permitted from offset " + kept + " on)"));
+            () -> step(id).contains("(loss is permitted from offset " + kept + ")"));
       }
       cluster.heal();
-      cluster.await("sound replicas", WAIT_MILLIS, this::allSound);
+      cluster.await("healthy replicas", WAIT_MILLIS, this::allSound);
       assertThat(produce(1, false).get(0).offset()).isEqualTo(kept);
     }
   }
@@ -209,7 +205,7 @@ class PartitionSalvageIT {
     return new TestTerminal(directory).run(line.toArray(String[]::new));
   }
 
-  /** An exit code of -1 is any. */
+  /** An expected exit code of -1 matches any code. */
   private JsonObject salvage(int exitCode) {
     TestTerminal.Finished finished = run();
     assertThat(finished.exitCode())

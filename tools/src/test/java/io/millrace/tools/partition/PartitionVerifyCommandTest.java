@@ -6,7 +6,7 @@ import io.millrace.protocol.message.ReplicaStatus;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** What it means when not a single entry was compared. */
+/** Tests the result when no entry could be compared. */
 class PartitionVerifyCommandTest {
 
   private static ReplicaStatus replica(long first, long applied) {
@@ -14,15 +14,15 @@ class PartitionVerifyCommandTest {
   }
 
   @Test
-  void aPartitionWithoutEntriesIsEqual() {
+  void emptyPartitionIsEqual() {
     var empty = replica(1, 0);
 
     assertThat(PartitionVerifyCommand.nothingCompared(Map.of(1, empty, 2, empty))).isEmpty();
   }
 
-  /** Each replica deletes for itself, a little earlier or later. */
+  /** Replicas delete segments at different times. */
   @Test
-  void whatOneOfThemHasDeletedUpToTheSameEndIsEqual() {
+  void fullyDeletedLogWithSameEndIsEqual() {
     assertThat(
             PartitionVerifyCommand.nothingCompared(
                 Map.of(1, replica(101, 100), 2, replica(1, 100))))
@@ -30,7 +30,7 @@ class PartitionVerifyCommandTest {
   }
 
   @Test
-  void logsThatDoNotOverlapAreAProblem() {
+  void reportsDisjointLogs() {
     assertThat(
             PartitionVerifyCommand.nothingCompared(
                 Map.of(1, replica(5000, 9000), 2, replica(5000, 9001), 3, replica(1, 1000))))
@@ -38,8 +38,8 @@ class PartitionVerifyCommandTest {
   }
 
   @Test
-  void entriesThatNobodyReadAreAProblem() {
+  void reportsEntriesDeletedDuringComparison() {
     assertThat(PartitionVerifyCommand.nothingCompared(Map.of(1, replica(5, 9), 2, replica(7, 12))))
-        .isEqualTo("nothing could be compared: entries 7 to 9 left a log meanwhile");
+        .isEqualTo("nothing could be compared: entries 7 to 9 were deleted during the comparison");
   }
 }

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Equal replicas are called equal, and a single entry that is not the same is found. */
+/** Checks that verification accepts equal replicas and locates a single differing entry. */
 @Timeout(120)
 class PartitionVerifyIT {
 
@@ -55,11 +55,11 @@ class PartitionVerifyIT {
       cluster.stop(2);
       long changed = changeOneEntry(cluster.dataDirectory(2));
       assertThat(verify(cluster, 1).get("result").getAsString())
-          .contains("broker 2 does not answer");
+          .contains("broker 2 is unreachable");
       cluster.start(2);
-      // Its new address is not known to everybody at once.
+      // The new address takes time to propagate.
       cluster.await(
-          "an answer of broker 2", 30_000, () -> !resultOf(cluster).contains("does not answer"));
+          "a response from broker 2", 30_000, () -> !resultOf(cluster).contains("is unreachable"));
       String result = verify(cluster, 1).get("result").getAsString();
       assertThat(result)
           .startsWith("differ: entry ")
@@ -102,7 +102,7 @@ class PartitionVerifyIT {
         .getAsJsonObject();
   }
 
-  /** Another record with a checksum of its own, which nobody can tell by itself; its offset. */
+  /** Changes a record and recomputes its checksum, then returns its offset. */
   private static long changeOneEntry(Path data) throws IOException {
     Path segment;
     try (Stream<Path> files = Files.walk(data.resolve("topics"))) {

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 
 class ReassignCommandTest {
 
-  /** Topic t; what leaves a partition is no part of this. */
+  /** Builds metadata for topic t with the given target replicas. */
   @SafeVarargs
   private static MetadataResponse metadata(List<Integer>... brokersOfPartitions) {
     TopicInfo.Builder topic = TopicInfo.newBuilder().setName("t");
@@ -42,7 +42,7 @@ class ReassignCommandTest {
   }
 
   @Test
-  void anAppliedPlanIsDoneWhenEveryReplicaIsWhereItSays() {
+  void succeedsOnlyIfAssignmentMatchesPlan() {
     List<PartitionMove> plan = List.of(move(0, 1, 4), move(1, 2, 4));
 
     assertThatCode(() -> ReassignCommand.requireDone(plan, metadata(List.of(4, 1), List.of(2, 4))))
@@ -50,14 +50,14 @@ class ReassignCommandTest {
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, metadata(List.of(1, 4), List.of(2, 3))))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("not where the plan has them: t/1;");
+        .hasMessageStartingWith("assignment differs from the plan for t-1;");
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, MetadataResponse.getDefaultInstance()))
-        .hasMessageStartingWith("not where the plan has them: t/0, t/1;");
+        .hasMessageStartingWith("assignment differs from the plan for t-0, t-1;");
   }
 
   @Test
-  void onlyWhatWasTakenBackIsSaidToGoBack() {
+  void countsOnlyRevertedMoves() {
     List<Reassignments.Partition> changing =
         List.of(
             new Reassignments.Partition("t", 0, 1, List.of(1, 4), List.of(3)),
@@ -65,9 +65,9 @@ class ReassignCommandTest {
 
     assertThat(
             ReassignCommand.describeCancellation(changing, metadata(List.of(1, 3), List.of(2, 3))))
-        .isEqualTo("go back to where they were: 2 partitions");
+        .isEqualTo("reverting 2 partitions");
     assertThat(
             ReassignCommand.describeCancellation(changing, metadata(List.of(1, 3), List.of(2, 4))))
-        .isEqualTo("go back to where they were: 1 partition; nothing to go back to: 1 partition");
+        .isEqualTo("reverting 1 partition; cannot revert 1 partition");
   }
 }

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 
 class RecoverCommandTest {
 
-  /** Brokers 1 and 3 are there, 2 is not; partition p has leader p. */
+  /** Brokers 1 and 3 are reachable; 2 is not. Partition p has leader p. */
   private static MetadataResponse metadata() {
     var topic = TopicInfo.newBuilder().setName("t");
     for (int leader = 0; leader <= 3; leader++) {
@@ -26,14 +26,14 @@ class RecoverCommandTest {
   }
 
   @Test
-  void aLeaderThatCannotBeReachedIsNone() {
+  void ignoresUnreachableLeader() {
     assertThat(RecoverCommand.withoutLeader(metadata(), List.of()))
         .extracting(Object::toString)
         .containsExactly("t/0", "t/2");
   }
 
   @Test
-  void aLeaderThatIsNamedAsLostIsNone() {
+  void ignoresLeaderDeclaredLost() {
     assertThat(RecoverCommand.withoutLeader(metadata(), List.of(3)))
         .extracting(Object::toString)
         .containsExactly("t/0", "t/2", "t/3");

@@ -38,7 +38,7 @@ class WaitOptionsTest {
   }
 
   @Test
-  void waitsUntilNothingIsLeft() throws InterruptedException {
+  void waitsUntilNoWorkRemains() throws InterruptedException {
     Iterator<String> looks = List.of("2 partitions move", "").iterator();
 
     assertThat(parsed().await(looks::next, PROGRESS)).isTrue();
@@ -46,18 +46,18 @@ class WaitOptionsTest {
   }
 
   @Test
-  void doesNotLookWhenNobodyWaits() throws InterruptedException {
+  void doesNotPollWithNoWait() throws InterruptedException {
     WaitOptions wait = parsed("--no-wait");
 
     assertThat(wait.await(() -> "never ends", PROGRESS)).isFalse();
   }
 
   @Test
-  void saysWhatIsLeftAfterTheTimeout() {
+  void reportsRemainingWorkOnTimeout() {
     WaitOptions wait = parsed("--timeout", "1ms");
 
     assertThatThrownBy(() -> wait.await(() -> "broker 1 still has 2 replicas", PROGRESS))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("broker 1 still has 2 replicas after 1 ms; the brokers go on");
+        .hasMessageStartingWith("broker 1 still has 2 replicas after 1 ms; the reassignment continues");
   }
 }

@@ -21,7 +21,7 @@ class CheckpointStoreTest {
   private final Disk disk = new LocalDisk();
 
   @Test
-  void theTwoNewestStayAndTheNewestComesFirst() throws IOException {
+  void keepsTwoCheckpointsNewestFirst() throws IOException {
     CheckpointStore store = CheckpointStore.open(disk, directory);
     assertThat(store.checkpoints()).isEmpty();
     for (long index = 10; index <= 50; index += 10) {
@@ -29,14 +29,14 @@ class CheckpointStoreTest {
     }
     assertThat(CheckpointStore.open(disk, directory).checkpoints())
         .containsExactly(checkpoint(50), checkpoint(40));
-    // A store that was opened again overwrites the older one first.
+    // A reopened store overwrites the older generation first.
     CheckpointStore.open(disk, directory).write(checkpoint(60));
     assertThat(CheckpointStore.open(disk, directory).checkpoints())
         .containsExactly(checkpoint(60), checkpoint(50));
   }
 
   @Test
-  void everyFlippedByteIsFoundAndTheOlderOneServes() throws IOException {
+  void fallsBackToOlderCheckpointOnAnyFlippedByte() throws IOException {
     CheckpointStore store = CheckpointStore.open(disk, directory);
     store.write(checkpoint(10));
     store.write(checkpoint(20));
@@ -57,9 +57,8 @@ class CheckpointStoreTest {
         .hasMessageContaining("format version 3");
   }
 
-  /** What was set aside before stays. */
   @Test
-  void eachOneSetAsideKeepsAPlaceOfItsOwn() throws IOException {
+  void quarantineNeverOverwritesEarlierFiles() throws IOException {
     for (long index = 10; index <= 40; index += 10) {
       CheckpointStore store = CheckpointStore.open(disk, directory);
       store.write(checkpoint(index));
@@ -77,7 +76,7 @@ class CheckpointStoreTest {
   }
 
   @Test
-  void everyShorterFileIsFound() throws IOException {
+  void detectsEveryTruncation() throws IOException {
     CheckpointStore store = CheckpointStore.open(disk, directory);
     store.write(checkpoint(10));
     Path file = directory.resolve("checkpoint.0");
@@ -91,7 +90,7 @@ class CheckpointStoreTest {
   }
 
   @Test
-  void aCopyOfTheNewestTakesThePlaceOfTheOlder() throws IOException {
+  void copyNewestReplacesOlderGeneration() throws IOException {
     CheckpointStore store = CheckpointStore.open(disk, directory);
     assertThat(store.newestIndex()).isZero();
     store.write(checkpoint(10));
@@ -104,7 +103,7 @@ class CheckpointStoreTest {
     assertThat(CheckpointStore.open(disk, directory).checkpoints())
         .containsExactly(checkpoint(20), checkpoint(20));
 
-    // Either of the two may be damaged now; and what cannot be read back is not copied.
+    // Either generation now suffices. A corrupt one is never copied.
     CheckpointStore again = CheckpointStore.open(disk, directory);
     assertThat(again.oldestIndex()).isEqualTo(20);
     again.write(checkpoint(30));

@@ -37,14 +37,14 @@ class HardStateMetaStorageTest {
     return meta;
   }
 
-  /** As JRaft does it for a vote request of a newer term: it steps down, and does not ask how. */
+  /** On a vote request with a higher term, JRaft steps down and ignores a failed save. */
   private static boolean grants(HardStateMetaStorage meta, long term, PeerId candidate) {
     meta.setTermAndVotedFor(term, PeerId.emptyPeer());
     return meta.setVotedFor(candidate);
   }
 
   @Test
-  void noVoteIsGrantedInATermThatCouldNotBeStored() throws IOException {
+  void grantsNoVoteInUnpersistedTerm() throws IOException {
     disk.createDirectory(RAFT);
     SmallHardState.create(disk, RAFT);
     try (HardStateStore votes = SmallHardState.open(disk, RAFT)) {
@@ -52,7 +52,7 @@ class HardStateMetaStorageTest {
       disk.capacity(disk.usedBytes());
       long term = 0;
       while (errors == 0) {
-        // The files are full some time, and there is no room for new ones.
+        // Compaction eventually fails for lack of space.
         meta.setTermAndVotedFor(++term, PeerId.emptyPeer());
       }
       disk.capacity(Long.MAX_VALUE);

@@ -38,7 +38,7 @@ class HardStateStoreTest {
     HardStateStore.create(disk, directory);
   }
 
-  /** With empty votes files. */
+  /** Creates an empty store. */
   private SimulatedDisk simulatedDisk() throws IOException {
     SimulatedDisk simulated = new SimulatedDisk(1);
     simulated.createDirectory(directory);
@@ -47,10 +47,10 @@ class HardStateStoreTest {
   }
 
   @Test
-  void everythingStoredIsThereAfterReopen() throws IOException {
+  void stateSurvivesReopen() throws IOException {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveVote("g1", 7, "b2:0:0");
-      votes.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "cut below the sync mark");
+      votes.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "truncated below the recovery point");
       votes.saveRecoveryPoints(Map.of("g1", new RecoveryPoint(40, 1, 4096)));
       votes.saveVote("g3", 1, "b1:0:0");
       votes.remove("g3");
@@ -60,7 +60,7 @@ class HardStateStoreTest {
       votes.clearSyncFailure("g5");
       votes.saveCorruption("g6", 3, "a flipped bit");
       votes.savePermittedLoss("g6", 0);
-      votes.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "given up");
+      votes.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "loss accepted");
       votes.saveHealth("g7", StoredHealth.STORED_NO_VOTE, "a flipped bit");
       votes.savePermittedLoss("g7", 4711);
       votes.saveHealth("g7", StoredHealth.STORED_OK, "");
@@ -79,7 +79,7 @@ class HardStateStoreTest {
                   0,
                   -1));
       assertThat(votes.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
-      assertThat(votes.state("g2").reason()).isEqualTo("cut below the sync mark");
+      assertThat(votes.state("g2").reason()).isEqualTo("truncated below the recovery point");
       assertThat(votes.state("g3")).isEqualTo(HardState.NEW);
       assertThat(votes.state("g4").failedAbove()).isEqualTo(new RecoveryPoint(0, 0, 0));
       assertThat(votes.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
@@ -88,14 +88,14 @@ class HardStateStoreTest {
       assertThat(votes.state("g5").recoveryPoint().index()).isEqualTo(7);
       assertThat(votes.state("g6").lossPermittedFrom()).isZero();
       assertThat(votes.state("g7").lossPermittedFrom())
-          .as("over when the replica is sound")
+          .as("revoked when the replica becomes healthy")
           .isEqualTo(HardState.NO_LOSS);
-      assertThat(votes.contains("g8")).as("not for one that is sound").isFalse();
+      assertThat(votes.contains("g8")).as("ignored for a healthy replica").isFalse();
     }
   }
 
   @Test
-  void aMarkIsReadWhenNobodyElseCanStoreOne() throws IOException {
+  void readsRecoveryPointUnderLock() throws IOException {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveRecoveryPoints(
           List.of("g"),
@@ -108,7 +108,7 @@ class HardStateStoreTest {
   }
 
   @Test
-  void manyThreadsShareWritesAndTheFileIsCompacted() throws IOException {
+  void groupsConcurrentWritesAndCompacts() throws IOException {
     int groups = 20;
     int terms = 400;
     ExecutorService threads = Executors.newFixedThreadPool(groups);
@@ -139,9 +139,8 @@ class HardStateStoreTest {
     }
   }
 
-  /** The files are full when the disk is: votes have to wait, and nobody has to come and help. */
   @Test
-  void withoutRoomForNewFilesNothingIsForgottenAndLaterItGoesOn() throws IOException {
+  void rejectsUpdatesUntilCompactionHasSpace() throws IOException {
     SimulatedDisk full = simulatedDisk();
     try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
       votes.saveVote("g1", 1, "b1:0:0");
@@ -158,7 +157,7 @@ class HardStateStoreTest {
         assertThat(term).isLessThan(100_000);
       }
       assertThat(refusal).contains("No space left");
-      assertThat(votes.state("g1").term()).as("what is stored").isEqualTo(term - 1);
+      assertThat(votes.state("g1").term()).as("persisted state").isEqualTo(term - 1);
       assertThatThrownBy(() -> votes.saveVote("new", 5, "")).isInstanceOf(IOException.class);
       assertThat(votes.contains("new")).isFalse();
 
@@ -175,9 +174,9 @@ class HardStateStoreTest {
     }
   }
 
-  /** Nothing that was refused counts, and what is stored later is in files that can be trusted. */
+  /** Failed updates are rolled back, and later ones go to new files. */
   @Test
-  void afterAFailedWriteOrSyncNewFilesTakeOver() throws IOException {
+  void rewritesFilesAfterFailedWriteOrSync() throws IOException {
     for (String victim : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
       for (boolean write : new boolean[] {true, false}) {
         SimulatedDisk bad = simulatedDisk();
@@ -205,9 +204,9 @@ class HardStateStoreTest {
     }
   }
 
-  /** Else the replica would be started again as if it had lost nothing. */
+  /** Otherwise the replica would restart as if it had lost nothing. */
   @Test
-  void aWorseHealthCountsFromTheMomentInWhichItIsKnown() throws IOException {
+  void faultTakesEffectEvenIfNotPersisted() throws IOException {
     SimulatedDisk bad = simulatedDisk();
     try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
       votes.saveVote("g", 1, "b1:0:0");
@@ -232,7 +231,7 @@ class HardStateStoreTest {
                   assertThat(again.state("g").failedAbove().index()).isEqualTo(40);
                 }
               });
-      // The other way round: what was not stored is not sound.
+      // A return to health takes effect only if it is persisted.
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_B));
       assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_OK, ""))
           .isInstanceOf(IOException.class);
@@ -240,9 +239,9 @@ class HardStateStoreTest {
     }
   }
 
-  /** Without anybody who stores something: the next start must not find the refused vote alone. */
+  /** Even without further updates, the next start must not find the rejected vote. */
   @Test
-  void filesInDoubtAreReplacedByThemselves() throws IOException {
+  void rewritesFailedFilesInBackground() throws IOException {
     SimulatedDisk bad = simulatedDisk();
     try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
       votes.saveVote("g", 1, "b1:0:0");
@@ -256,9 +255,9 @@ class HardStateStoreTest {
     }
   }
 
-  /** Killed between the two writes; the start needs no space that the disk does not have. */
+  /** Simulates a crash between the writes to the two copies. */
   @Test
-  void copiesThatDifferAreMadeEqualOnAFullDisk() throws IOException {
+  void reconcilesCopiesOnFullDisk() throws IOException {
     SimulatedDisk full = simulatedDisk();
     byte[] before = full.content(directory.resolve(HardStateStore.FILE_B));
     try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
@@ -316,9 +315,9 @@ class HardStateStoreTest {
     }
   }
 
-  /** A number with its check is no flipped bit: somebody wrote it. */
+  /** A version with a valid checksum is not corruption. */
   @Test
-  void aNewerVersionIsRefused() throws IOException {
+  void rejectsNewerFormat() throws IOException {
     Path file = directory.resolve(HardStateStore.FILE_B);
     ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
     FileHeader.put(content, HardStateFile.MAGIC, (short) 3);
@@ -330,7 +329,7 @@ class HardStateStoreTest {
   }
 
   @Test
-  void aTornLastRecordIsDropped() throws IOException {
+  void dropsTornLastRecord() throws IOException {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveVote("g", 1, "b1:0:0");
     }
@@ -338,7 +337,7 @@ class HardStateStoreTest {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveVote("g", 2, "b2:0:0");
     }
-    // The process died while it wrote a: b has the state before.
+    // Simulate a crash while writing copy a. Copy b has the previous state.
     Files.write(directory.resolve(HardStateStore.FILE_B), before);
     byte[] after = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
     int torn = lastUsed(after);
@@ -357,7 +356,7 @@ class HardStateStoreTest {
   }
 
   @Test
-  void bothCopiesDamagedIsRefused() throws IOException {
+  void failsIfBothCopiesAreCorrupt() throws IOException {
     try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
       votes.saveVote("g", 1, "b1:0:0");
     }
@@ -366,7 +365,7 @@ class HardStateStoreTest {
     byte[] a = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
     assertThatThrownBy(() -> HardStateStore.open(disk, directory, BROKER))
         .isInstanceOf(HardStateLostException.class)
-        .hasMessageContaining("votes may be forgotten");
+        .hasMessageContaining("could vote twice");
     assertThat(Files.readAllBytes(directory.resolve(HardStateStore.FILE_A))).isEqualTo(a);
   }
 

@@ -4,7 +4,7 @@ import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.nio.file.Path;
 
-/** Votes files that are full after a few dozen records, so that they are soon made anew. */
+/** Creates hard state stores that compact after a few dozen records. */
 public final class SmallHardState {
 
   private static final int FILE_BYTES = 1500;
