@@ -22,6 +22,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
@@ -31,7 +32,10 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Corrupts or truncates each kind of file, on running and stopped brokers. No acknowledged record may be lost, and the replica must repair itself. */
+/**
+ * Corrupts or truncates each kind of file, on running and stopped brokers. No acknowledged record
+ * may be lost, and the replica must repair itself.
+ */
 @Timeout(240)
 class BitFlipIT extends DiskFaultCluster {
 
@@ -232,7 +236,9 @@ class BitFlipIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  /** Corrupts each location while another replica is down. Repairs that need it wait for its return. */
+  /**
+   * Corrupts each location while another replica is down. Repairs that need it wait for its return.
+   */
   @ParameterizedTest
   @ValueSource(booleans = {true, false})
   @EnabledIfSystemProperty(named = "millrace.bitFlipMatrix", matches = "true")
@@ -339,7 +345,9 @@ class BitFlipIT extends DiskFaultCluster {
     assertWhole();
   }
 
-  /** Without the log prefix or an earlier checkpoint, only records after the corruption are usable. */
+  /**
+   * Without the log prefix or an earlier checkpoint, only records after the corruption are usable.
+   */
   @ParameterizedTest
   @ValueSource(ints = {30, 30_000})
   void salvagesSuffixAfterRetention(int position) throws Exception {
@@ -399,7 +407,11 @@ class BitFlipIT extends DiskFaultCluster {
     cluster.kill(2); // Crash at an arbitrary point of the salvage.
     cluster.start(2);
     awaitAllOk();
-for (int id : cluster.ids()) { await(id, "advanced log start offset", r -> r.getLogStart() >= keptFrom); }
+    // A replica verifies its log start before it serves as leader.
+    for (int id : cluster.ids()) {
+      transferLeadershipTo(id);
+      assertReadable(keptFrom, next - 1);
+    }
     awaitAllOk();
     produce(1);
     assertThat(acknowledged.lastKey()).as("offset of the next record").isEqualTo(next);
@@ -424,6 +436,20 @@ for (int id : cluster.ids()) { await(id, "advanced log start offset", r -> r.get
         }
       }
     }
+  }
+
+  private void transferLeadershipTo(int broker) {
+    UUID topic = cluster.broker(broker).metadata().state().topic(TOPIC).id();
+    cluster.await(
+        "leadership of broker " + broker,
+        WAIT_MILLIS,
+        () -> {
+          int leader = leader();
+          if (leader != 0 && leader != broker) {
+            cluster.broker(leader).moveLeader(topic, 0, broker);
+          }
+          return leader == broker;
+        });
   }
 
   private String firstSegment(int broker) {
@@ -467,7 +493,9 @@ for (int id : cluster.ids()) { await(id, "advanced log start offset", r -> r.get
       disks.get(3).put(last, Arrays.copyOf(content, size));
       cluster.start(3);
       await(
-          3, "healthy replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
+          3,
+          "healthy replica",
+          r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
       long end = acknowledged.lastKey() + 1;
       produce(1);
       assertThat(acknowledged.lastKey()).as("offset after truncation to %s", length).isEqualTo(end);

@@ -191,7 +191,7 @@ class PartitionSalvageIT {
   private static long waiting(JsonObject plan) {
     long count = 0;
     for (JsonElement row : plan.getAsJsonArray("replicas")) {
-      count += row.getAsJsonObject().get("state").getAsString().equals("waits") ? 1 : 0;
+      count += row.getAsJsonObject().get("state").getAsString().equals("waiting") ? 1 : 0;
     }
     return count;
   }
