@@ -10,6 +10,7 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.errors.RecordsLostException;
@@ -164,7 +165,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
   void partitionErrorEndsAWaitingPoll() {
-    Consumer consumer = client.consumer(config("one").withOnLost(OnLost.FAIL));
+    Consumer consumer = client.consumer(config("one").withOnLost(DataLossPolicy.FAIL));
     await().until(() -> consumer.poll(0).isEmpty() && consumer.assignment().size() == 1);
     cluster.readableEnd("one", 0, 0);
     produce("one", 0, 0, 3);

@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.RecordsLostException;
@@ -190,7 +190,7 @@ class RetentionIT {
     produce(40, 5_000);
     ReaderConfig config = new ReaderConfig().withPrefetchRecords(5);
     try (Reader told = client.reader(config);
-        Reader skipping = client.reader(config.withOnLost(OnLost.SKIP))) {
+        Reader skipping = client.reader(config.withOnLost(DataLossPolicy.SKIP))) {
       for (Reader reader : List.of(told, skipping)) {
         reader.assign(List.of(PARTITION));
         reader.seek(PARTITION, 0);

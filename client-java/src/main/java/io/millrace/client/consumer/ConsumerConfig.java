@@ -1,6 +1,5 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.util.Checks;
 import java.util.List;
@@ -33,7 +32,7 @@ public record ConsumerConfig(
     int workers,
     Prefetch prefetch,
     OffsetSpec start,
-    OnLost onLost,
+    DataLossPolicy onLost,
     MemberTimes times,
     FailurePolicy failurePolicy,
     RebalanceListener listener) {
@@ -119,7 +118,7 @@ public record ConsumerConfig(
         1,
         Prefetch.of(Prefetch.DEFAULT_RECORDS),
         OffsetSpec.earliest(),
-        OnLost.SKIP,
+        DataLossPolicy.SKIP,
         new MemberTimes(),
         new FailurePolicy(),
         NOBODY);
@@ -171,7 +170,7 @@ public record ConsumerConfig(
     return with(draft -> draft.start = start);
   }
 
-  public ConsumerConfig withOnLost(OnLost onLost) {
+  public ConsumerConfig withOnLost(DataLossPolicy onLost) {
     return with(draft -> draft.onLost = onLost);
   }
 
@@ -205,7 +204,7 @@ public record ConsumerConfig(
     private int workers;
     private Prefetch prefetch;
     private OffsetSpec start;
-    private OnLost onLost;
+    private DataLossPolicy onLost;
     private MemberTimes times;
     private FailurePolicy failurePolicy;
     private RebalanceListener listener;

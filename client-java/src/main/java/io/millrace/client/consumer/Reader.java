@@ -1,6 +1,5 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.OnLost;
 import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.List;
@@ -65,7 +64,10 @@ public interface Reader extends AutoCloseable {
   /** The committed ends, asked from the leaders now. */
   Map<TopicPartition, Long> endOffsets();
 
-  /** How many records were skipped because retention had deleted them; see {@link OnLost#SKIP}. */
+  /**
+   * How many records were skipped because retention had deleted them; see {@link
+   * DataLossPolicy#SKIP}.
+   */
   long recordsLost();
 
   /** One line per partition: position, what it waits for, and the last error. */

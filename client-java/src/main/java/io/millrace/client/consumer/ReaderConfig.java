@@ -1,6 +1,5 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.util.Checks;
 
@@ -26,7 +25,7 @@ public record ReaderConfig(
     int maxWaitMillis,
     int minBytes,
     int maxDecompressedBytes,
-    OnLost onLost,
+    DataLossPolicy onLost,
     OffsetSpec start) {
 
   public static final int DEFAULT_PREFETCH_RECORDS = 1_000;
@@ -58,7 +57,7 @@ public record ReaderConfig(
         DEFAULT_MAX_WAIT_MILLIS,
         DEFAULT_MIN_BYTES,
         DEFAULT_MAX_DECOMPRESSED_BYTES,
-        OnLost.FAIL,
+        DataLossPolicy.FAIL,
         OffsetSpec.earliest());
   }
 
@@ -155,7 +154,7 @@ public record ReaderConfig(
         start);
   }
 
-  public ReaderConfig withOnLost(OnLost onLost) {
+  public ReaderConfig withOnLost(DataLossPolicy onLost) {
     return new ReaderConfig(
         prefetchRecords,
         prefetchBytes,

@@ -1,6 +1,5 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.OnLost;
 import io.millrace.common.TopicPartition;
 
 /**
@@ -22,6 +21,8 @@ public interface RebalanceListener {
   /** It was taken away; what is done with its records from now on will not be stored. */
   default void onLost(TopicPartition partition) {}
 
-  /** Retention took records before the group had processed them; with {@link OnLost#SKIP}. */
+  /**
+   * Retention took records before the group had processed them; with {@link DataLossPolicy#SKIP}.
+   */
   default void onRecordsLost(TopicPartition partition, long records) {}
 }

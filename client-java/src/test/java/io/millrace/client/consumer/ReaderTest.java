@@ -11,7 +11,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OnLost;
 import io.millrace.client.Records;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.errors.ClientClosedException;
@@ -526,7 +525,7 @@ class ReaderTest {
   @Test
   void lostRecordsAreSkippedAndCountedOnRequest() {
     produce(0, 0, 100, 10);
-    Reader reader = reader(new ReaderConfig().withOnLost(OnLost.SKIP));
+    Reader reader = reader(new ReaderConfig().withOnLost(DataLossPolicy.SKIP));
     cluster.deleteBelow("t", 0, 60);
     reader.seek(T0, 5);
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));

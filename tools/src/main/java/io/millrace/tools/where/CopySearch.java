@@ -1,13 +1,13 @@
 package io.millrace.tools.where;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
@@ -192,7 +192,7 @@ final class CopySearch {
       return;
     }
     long began = System.nanoTime();
-    try (Reader reader = client.reader(new ReaderConfig().withOnLost(OnLost.SKIP))) {
+    try (Reader reader = client.reader(new ReaderConfig().withOnLost(DataLossPolicy.SKIP))) {
       reader.assign(left);
       left.forEach(tp -> reader.seek(tp, positions.get(tp)));
       while (!left.isEmpty()) {

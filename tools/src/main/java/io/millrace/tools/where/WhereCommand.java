@@ -3,12 +3,12 @@ package io.millrace.tools.where;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
@@ -152,7 +152,7 @@ public final class WhereCommand implements Callable<Integer> {
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
     TopicPartition tp = location.topicPartition();
-    ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(OnLost.SKIP);
+    ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(DataLossPolicy.SKIP);
     try (Reader reader = client.reader(one)) {
       reader.assign(List.of(tp));
       reader.seek(tp, location.offset());

@@ -1,7 +1,7 @@
 package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.OnLost;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
@@ -261,7 +261,7 @@ final class FetchResponseHandler {
       cursor.skipTo(start);
       return;
     }
-    if (config.onLost() == OnLost.FAIL) {
+    if (config.onLost() == DataLossPolicy.FAIL) {
       state.fail(cursor, new RecordsLostException(cursor.partition, position, start, count));
       return;
     }

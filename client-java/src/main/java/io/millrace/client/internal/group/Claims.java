@@ -1,8 +1,8 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.OnLost;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.internal.group.Owned.State;
 import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.common.ErrorCode;
@@ -147,7 +147,7 @@ final class Claims {
 
   private void passLost(Owned owned, ClaimResult result) {
     long lost = result.getRecordsLost();
-    if (lost == 0 || core.config.onLost() == OnLost.FAIL) {
+    if (lost == 0 || core.config.onLost() == DataLossPolicy.FAIL) {
       return;
     }
     LOG.warn(

@@ -1,8 +1,8 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.OnLost;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Owned.Awaiting;
@@ -105,7 +105,7 @@ final class Intake {
   private void decide(Owned owned, MillraceException failure) {
     ErrorCode code = failure.code();
     boolean retentionTookThem =
-        failure instanceof RecordsLostException && core.config.onLost() == OnLost.FAIL;
+        failure instanceof RecordsLostException && core.config.onLost() == DataLossPolicy.FAIL;
     switch (code) {
       case CLAIM_FENCED -> core.claimAgain(owned, failure.getMessage(), true);
       case NOT_CLAIMED, LOG_TRUNCATED -> core.claimAgain(owned, failure.getMessage(), false);
