@@ -8,13 +8,13 @@ import io.millrace.broker.cluster.MetadataForwarder;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Frame;
-import io.millrace.protocol.frame.MalformedFrameException;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
@@ -22,20 +22,15 @@ import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.RequestContext;
-import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 
-/**
- * What this broker asks of others besides Raft: metadata commands for their leader, announcements
- * of leaders, and transfers of leadership.
- *
- * <p>Threads: any; nothing blocks.
- */
+/** The broker-to-broker requests used for cluster management. Thread-safe and non-blocking. */
 public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Sender, LeaderMover {
 
   private static final long ANNOUNCEMENT_TIMEOUT_MILLIS = 2000;
@@ -47,7 +42,9 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
       localMove;
 
   /**
-   * @param localMove moves a leader that is on this very broker
+   * Creates a client.
+   *
+   * @param localMove transfers a leadership held by this broker
    */
   public ClusterRpc(
       PeerNetwork network,
@@ -63,43 +60,37 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
         MetadataCommandHeader.newBuilder()
             .setContext(RequestContext.newBuilder().setDeadlineMillis(timeoutMillis))
             .build();
-    CompletableFuture<MetadataResult> result = new CompletableFuture<>();
-    request(
+    return request(
             leaderBrokerId,
             ApiKind.METADATA_COMMAND,
             header,
             Unpooled.wrappedBuffer(command.toByteArray()),
             MetadataCommandResponse.parser(),
             timeoutMillis)
-        .whenComplete(
-            (response, failure) -> {
-              if (failure != null) {
-                result.completeExceptionally(failure);
-              } else {
-                complete(result, response);
-              }
-            });
-    return result;
+        .handle(ClusterRpc::toResult);
   }
 
-  private static void complete(
-      CompletableFuture<MetadataResult> result, MetadataCommandResponse response) {
-    ResponseContext context = response.getContext();
-    if (context.hasError()) {
-      ErrorCode code = ErrorCode.of(context.getError().getCode());
-      result.completeExceptionally(new MillraceException(code, context.getError().getText()));
-      return;
+  private static MetadataResult toResult(MetadataCommandResponse response, Throwable failure) {
+    if (failure != null) {
+      if (failure.getCause() instanceof PeerRequestException e && e.certainlyNotSent()) {
+        throw new MillraceException(ErrorCode.UNREACHABLE, e.getMessage());
+      }
+      throw new CompletionException(failure.getCause());
+    }
+    if (response.getContext().hasError()) {
+      ErrorInfo error = response.getContext().getError();
+      throw new MillraceException(ErrorCode.of(error.getCode()), error.getText());
     }
     try {
-      result.complete(MetadataResult.parseFrom(response.getResult()));
+      return MetadataResult.parseFrom(response.getResult());
     } catch (InvalidProtocolBufferException e) {
-      result.completeExceptionally(e);
+      throw new CompletionException(e);
     }
   }
 
   @Override
   public void send(int brokerId, LeaderAnnouncement announcement) {
-    // Announcements repeat, so a lost one needs no answer here.
+    // Announcements are repeated, so a failure can be ignored.
     request(
         brokerId,
         ApiKind.LEADER_ANNOUNCEMENT,
@@ -134,7 +125,7 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
                     : new Result(true, ""));
   }
 
-  /** What another broker says of its replica of a group. */
+  /** Queries the state of another broker's replica. */
   public CompletableFuture<ReplicaStateResponse> replicaState(int brokerId, String group) {
     return request(
         brokerId,
@@ -146,42 +137,9 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
   }
 
   private <M extends Message> CompletableFuture<M> request(
-      int brokerId,
-      ApiKind kind,
-      Message header,
-      ByteBuf payload,
-      Parser<M> parser,
-      long timeoutMillis) {
-    CompletableFuture<M> answer = new CompletableFuture<>();
-    try {
-      network.request(
-          brokerId,
-          PeerChannel.PEER_CONTROL,
-          kind,
-          header,
-          payload,
-          timeoutMillis,
-          new PeerNetwork.ResponseHandler() {
-            @Override
-            public void onResponse(Frame frame) {
-              try {
-                answer.complete(frame.header(parser));
-              } catch (MalformedFrameException e) {
-                answer.completeExceptionally(e);
-              } finally {
-                frame.release();
-              }
-            }
-
-            @Override
-            public void onFailure(PeerRequestException failure) {
-              answer.completeExceptionally(failure);
-            }
-          });
-    } catch (PeerRequestException e) {
-      answer.completeExceptionally(
-          e.certainlyNotSent() ? new MillraceException(ErrorCode.UNREACHABLE, e.getMessage()) : e);
-    }
-    return answer;
+      int brokerId, ApiKind kind, Message header, ByteBuf payload, Parser<M> parser, long timeout) {
+    return new PeerClient(network)
+        .call(brokerId, PeerChannel.PEER_CONTROL, kind, header, payload, parser, timeout)
+        .thenApply(PeerClient.Response::header);
   }
 }
