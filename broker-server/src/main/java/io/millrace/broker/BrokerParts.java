@@ -18,6 +18,7 @@ import io.millrace.broker.cluster.controller.FeatureLevelUpgrader;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
@@ -90,6 +91,7 @@ final class BrokerParts {
 
   final DataDirectory directory;
   final LocalBroker identity;
+  final BrokerExecutors executors;
   final HashedWheelTimer timer;
   final ThreadScheduler scheduler;
   final HardStateStore votes;
@@ -136,6 +138,7 @@ final class BrokerParts {
     this.directory = directory;
     this.identity = directory.identity();
     int id = identity.id();
+    executors = new BrokerExecutors(id, new FatalErrorHandler(fatal));
     disk.createDirectory(directory.topics());
     diskSpace =
         new DiskSpace(

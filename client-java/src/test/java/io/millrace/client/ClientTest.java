@@ -346,7 +346,7 @@ class ClientTest {
 
       MetadataResponse answer = get(ClusterOperations.of(client.admin()).brokerMetadata(2));
 
-      assertThat(answer.getAnsweringBroker()).isEqualTo(2);
+      assertThat(answer.getRespondingBroker()).isEqualTo(2);
       assertThat(answer.getContext().getMetadataIndex()).isEqualTo(index - 1);
       assertThat(answer.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
       assertThat(client.context().metadata().view().index()).isEqualTo(index);

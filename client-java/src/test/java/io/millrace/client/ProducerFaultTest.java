@@ -18,6 +18,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
 import java.time.Duration;
@@ -160,7 +161,7 @@ class ProducerFaultTest {
     onProduce(
         n ->
             n == 0
-                ? new Fault.RejectEach(ErrorCode.THROTTLED.toInfo("slow down"), 400)
+                ? new Fault.RejectEach(Errors.info(ErrorCode.THROTTLED, "slow down"), 400)
                 : Fault.NONE);
     long start = System.nanoTime();
     get(send(producer, 1, 1).get(0));

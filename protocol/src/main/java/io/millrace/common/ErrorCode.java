@@ -4,8 +4,6 @@ import static io.millrace.common.Outcome.DONE;
 import static io.millrace.common.Outcome.NOT_DONE;
 import static io.millrace.common.Outcome.UNKNOWN;
 
-import io.millrace.protocol.message.ErrorInfo;
-
 /**
  * Every error that Millrace reports: number on the wire, outcome class, whether the same request
  * can succeed later without a change, and what to do about it.
@@ -276,10 +274,5 @@ public enum ErrorCode {
       }
     }
     return SERVER_ERROR;
-  }
-
-  /** This error as a wire message; {@code text} names the value, the limit and what to do. */
-  public ErrorInfo toInfo(String text) {
-    return ErrorInfo.newBuilder().setCode(number).setText(text == null ? "" : text).build();
   }
 }

@@ -1,6 +1,5 @@
 package io.millrace.common;
 
-import io.millrace.protocol.message.ErrorInfo;
 import java.util.Objects;
 
 /** An error with its {@link ErrorCode}; the message begins with the code's name. */
@@ -17,10 +16,6 @@ public class MillraceException extends RuntimeException {
   public MillraceException(ErrorCode code, String text, Throwable cause) {
     super(message(code, text), cause);
     this.code = code;
-  }
-
-  public static MillraceException of(ErrorInfo info) {
-    return new MillraceException(ErrorCode.of(info.getCode()), info.getText());
   }
 
   public ErrorCode code() {

@@ -1,5 +1,6 @@
 package io.millrace.common;
 
+import io.millrace.protocol.frame.Errors;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Files;
@@ -53,7 +54,7 @@ class ErrorCodeTest {
       33 STALE_TERM NOT_DONE retriable
       34 SHUTTING_DOWN NOT_DONE retriable
       35 UNAUTHENTICATED NOT_DONE
-      36 REFUSED NOT_DONE
+      36 REJECTED NOT_DONE
       45 CLAIM_FENCED NOT_DONE
       46 NOT_CLAIMED NOT_DONE
       47 GROUP_ACTIVE NOT_DONE
@@ -130,9 +131,9 @@ class ErrorCodeTest {
     assertThat(e.code()).isEqualTo(ErrorCode.NOT_LEADER);
     assertThat(e.outcome()).isEqualTo(Outcome.NOT_DONE);
     assertThat(e.retriable()).isTrue();
-    assertThat(MillraceException.of(ErrorCode.THROTTLED.toInfo("")))
+    assertThat(Errors.exception(Errors.info(ErrorCode.THROTTLED, "")))
         .hasMessage("THROTTLED: " + ErrorCode.THROTTLED.advice());
-    assertThat(MillraceException.of(ErrorCode.DISK_FULL.toInfo("3 bytes left")).code())
+    assertThat(Errors.exception(Errors.info(ErrorCode.DISK_FULL, "3 bytes left")).code())
         .isEqualTo(ErrorCode.DISK_FULL);
   }
 }

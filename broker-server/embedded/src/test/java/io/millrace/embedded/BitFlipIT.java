@@ -392,7 +392,7 @@ class BitFlipIT extends DiskFaultCluster {
       cluster.start(id);
     }
     for (int id : cluster.ids()) {
-      await(id, "waiting repair", r -> r.getRefill().getStep().startsWith("waiting"));
+      await(id, "waiting repair", r -> r.getResync().getStep().startsWith("waiting"));
     }
     long keptFrom;
     try (MillraceClient client = connect()) {

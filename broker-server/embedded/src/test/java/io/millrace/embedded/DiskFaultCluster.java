@@ -210,7 +210,13 @@ abstract class DiskFaultCluster {
         () ->
             cluster.ids().stream()
                     .map(id -> replicas(id).get(0))
-                    .map(r -> r.getLastIndex() + " " + r.getAppliedIndex() + " " + r.getLogEnd())
+                    .map(
+                        r ->
+                            r.getLastIndex()
+                                + " "
+                                + r.getAppliedIndex()
+                                + " "
+                                + r.getLogEndOffset())
                     .distinct()
                     .count()
                 == 1);

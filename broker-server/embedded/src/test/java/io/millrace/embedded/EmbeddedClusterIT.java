@@ -110,7 +110,7 @@ class EmbeddedClusterIT {
         60_000,
         () ->
             cluster.broker(3).replicaStatus().stream()
-                    .filter(r -> r.getTopic().equals("meanwhile") && r.getCommittedEnd() == 1)
+                    .filter(r -> r.getTopic().equals("meanwhile") && r.getHighWatermark() == 1)
                     .count()
                 == 3);
   }

@@ -44,7 +44,7 @@ class FailedFsyncIT {
       await(
           cluster,
           "with everything",
-          r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == 40);
+          r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 40);
     }
   }
 
@@ -55,7 +55,7 @@ class FailedFsyncIT {
           await(
               cluster,
               "with everything",
-              r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == 40);
+              r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 40);
       assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
     }
   }
@@ -75,7 +75,7 @@ class FailedFsyncIT {
           await(
               cluster,
               "that repaired after",
-              r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == 20);
+              r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 20);
       assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
     }
   }

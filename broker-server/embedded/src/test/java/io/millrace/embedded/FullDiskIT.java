@@ -122,7 +122,9 @@ class FullDiskIT {
           () ->
               replicas(id).stream()
                   .anyMatch(
-                      r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEnd() == stored));
+                      r ->
+                          r.getHealth() == ReplicaHealth.HEALTH_OK
+                              && r.getLogEndOffset() == stored));
       cluster.await("reserve of broker " + id, WAIT_MILLIS, () -> reserveBytes(id) == reserve);
     }
   }
@@ -180,7 +182,7 @@ class FullDiskIT {
     cluster.await(
         "catching up",
         WAIT_MILLIS,
-        () -> replicas(follower).stream().anyMatch(r -> r.getLogEnd() == 1020));
+        () -> replicas(follower).stream().anyMatch(r -> r.getLogEndOffset() == 1020));
     cluster.await("a leader that is not behind", WAIT_MILLIS, () -> moveLeader(follower).started());
   }
 

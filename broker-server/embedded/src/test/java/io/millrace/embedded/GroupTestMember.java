@@ -18,7 +18,7 @@ import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.OffsetRange;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.StartPolicy;
 import java.io.IOException;
@@ -147,8 +147,8 @@ final class GroupTestMember implements AutoCloseable {
                     .setClaimEpoch(mine.epoch)));
     refused.forEach(
         (partition, fence) ->
-            request.addRefused(
-                RefusedClaim.newBuilder()
+            request.addRejected(
+                RejectedClaim.newBuilder()
                     .setTopicId(wire.topicId(topic))
                     .setPartition(partition)
                     .setFenceEpoch(fence)));

@@ -333,11 +333,11 @@ class GroupsIT {
     ClaimResult next = claim(8, "n", StartPolicy.START_EARLIEST);
     assertThat(next.getOffset()).isEqualTo(20);
     assertThat(next.getRecordsLost()).isEqualTo(20);
-    assertThat(next.getLogStart()).isEqualTo(43);
+    assertThat(next.getLogStartOffset()).isEqualTo(43);
     FetchResult overtaken = fetch(8, 26);
     assertThat(GroupWire.code(overtaken.getError())).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(overtaken.getRecordsLost()).isEqualTo(15);
-    assertThat(overtaken.getLogStart()).isEqualTo(43);
+    assertThat(overtaken.getLogStartOffset()).isEqualTo(43);
     assertThat(produceAs(PRODUCER, 3, 1).getBaseOffset()).isEqualTo(43);
   }
 
@@ -671,7 +671,7 @@ class GroupsIT {
       for (ReplicaStatus replica : cluster.broker(id).replicaStatus()) {
         files.put(
             "broker " + id + " " + replica.getGroup(),
-            replica.getLastIndex() + " " + replica.getLogEnd());
+            replica.getLastIndex() + " " + replica.getLogEndOffset());
       }
     }
     return files;

@@ -353,7 +353,7 @@ class NetworkFaultsIT {
               // Of records: the last entry can be that with which a leader began its term.
               assertThat(cluster.ids().stream().map(this::replicaAt))
                   .allMatch(r -> r.getLastIndex() == leader.getLastIndex())
-                  .allMatch(r -> r.getCommittedEnd() == leader.getLogEnd());
+                  .allMatch(r -> r.getHighWatermark() == leader.getLogEndOffset());
             });
   }
 }

@@ -166,7 +166,7 @@ class RecoveryIT {
         .filter(status -> status.getTopic().equals("orders"))
         .findFirst()
         .orElseThrow()
-        .getCommittedEnd();
+        .getHighWatermark();
   }
 
   private static void recoverMetadata(EmbeddedCluster cluster, Admin admin) throws Exception {
@@ -220,10 +220,10 @@ class RecoveryIT {
         flip(second, 30_000);
         Awaitility.await()
             .atMost(LIMIT)
-            .until(() -> status(cluster, 1).getHealth() == ReplicaHealth.HEALTH_DAMAGED);
+            .until(() -> status(cluster, 1).getHealth() == ReplicaHealth.HEALTH_CORRUPT);
         Awaitility.await()
             .atMost(LIMIT)
-            .until(() -> status(cluster, 1).getRefill().getStep().startsWith("waiting"));
+            .until(() -> status(cluster, 1).getResync().getStep().startsWith("waiting"));
 
         String text = get(ClusterOperations.of(admin).recoverGroup(1, of("orders", ""))).getText();
         Matcher kept = Pattern.compile(", offset (\\d+).*rest of the log is quarantined").matcher(text);

@@ -103,7 +103,8 @@ class ReplicaSafetyIT {
     assertThat(repaired.getRecovery())
         .contains("repaired after: divergence")
         .contains("is committed here in term");
-    cluster.await("the others' records", WAIT_MILLIS, () -> replicaOf(3).getLogEnd() == end + 1);
+    cluster.await(
+        "the others' records", WAIT_MILLIS, () -> replicaOf(3).getLogEndOffset() == end + 1);
     try (Stream<Path> files = Files.walk(partitionDirectory(3))) {
       assertThat(files.filter(file -> file.toString().contains("aside-")).toList()).isNotEmpty();
     }
@@ -146,12 +147,12 @@ class ReplicaSafetyIT {
     cluster.await(
         "resync waiting for broker 1",
         WAIT_MILLIS,
-        () -> replicaOf(2).getRefill().getStep().contains("broker 1"));
+        () -> replicaOf(2).getResync().getStep().contains("broker 1"));
     assertThat(cluster.leaderOf(TOPIC, 0)).isZero();
 
     cluster.start(1);
     awaitRepaired(2);
-    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEnd() == end);
+    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEndOffset() == end);
     produce("goes on", 5);
   }
 
@@ -163,7 +164,7 @@ class ReplicaSafetyIT {
     loseDirectoryAndHardState(2);
     cluster.start(2);
     ReplicaStatus replaced = awaitReplaced(2);
-    assertThat(replaced.getLogEnd()).isGreaterThanOrEqualTo(end);
+    assertThat(replaced.getLogEndOffset()).isGreaterThanOrEqualTo(end);
     cluster.stop(1);
     assertThat(produce("with its vote", 5).offset()).isEqualTo(end + 4);
   }
@@ -190,13 +191,14 @@ class ReplicaSafetyIT {
     cluster.start(1);
     awaitReplaced(2);
     assertThat(produce("goes on", 5).offset()).isEqualTo(end + 4);
-    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEnd() == end + 5);
+    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEndOffset() == end + 5);
   }
 
   @Test
   void replacesLostMajorityOnlyOnOperatorRequest() throws Exception {
     long end = produce("on all", 20).offset() + 1;
-    cluster.await("all records on broker 1", WAIT_MILLIS, () -> replicaOf(1).getLogEnd() == end);
+    cluster.await(
+        "all records on broker 1", WAIT_MILLIS, () -> replicaOf(1).getLogEndOffset() == end);
     stopAll(1, 2, 3);
     loseDirectoryAndHardState(2);
     loseDirectoryAndHardState(3);

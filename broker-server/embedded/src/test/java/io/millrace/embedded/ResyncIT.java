@@ -136,8 +136,8 @@ class ResyncIT extends DiskFaultCluster {
             replicas(3).stream()
                 .anyMatch(
                     r ->
-                        r.getHealth() == ReplicaHealth.HEALTH_DAMAGED
-                            && r.getRefill().getStep().startsWith("waiting")));
+                        r.getHealth() == ReplicaHealth.HEALTH_CORRUPT
+                            && r.getResync().getStep().startsWith("waiting")));
     assertThat(leads(1) || leads(3)).as("a leader without a quorum").isFalse();
 
     cluster.start(2);
@@ -209,7 +209,7 @@ class ResyncIT extends DiskFaultCluster {
                 .anyMatch(
                     r ->
                         r.getHealth() == ReplicaHealth.HEALTH_NO_VOTE
-                            && r.getRefill().getStep().contains("broker " + a)));
+                            && r.getResync().getStep().contains("broker " + a)));
     assertThat(replicas(c)).noneMatch(r -> r.getLeader() != 0 && r.getTerm() > 0 && leads(c));
 
     cluster.start(a);
@@ -261,7 +261,7 @@ class ResyncIT extends DiskFaultCluster {
       assertThat(replicas(id)).allMatch(r -> r.getRecovery().contains("the machine went down"));
     }
     // With fsync=os, a suffix of the acknowledged records may be lost.
-    long end = replicas(1).get(0).getLogEnd();
+    long end = replicas(1).get(0).getLogEndOffset();
     acknowledged.tailMap(end, true).clear();
     produce(20);
     assertWhole();

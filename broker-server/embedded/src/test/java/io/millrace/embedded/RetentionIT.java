@@ -96,8 +96,8 @@ class RetentionIT {
           "files of broker " + id + " to go",
           DELETE_DELAY_MILLIS + 5000,
           () -> replica(id).getSegments() == 1 && logFiles(id).size() == 1);
-      assertThat(replica(id).getLogStart()).isEqualTo(50);
-      assertThat(replica(id).getLogEnd()).isEqualTo(50);
+      assertThat(replica(id).getLogStartOffset()).isEqualTo(50);
+      assertThat(replica(id).getLogEndOffset()).isEqualTo(50);
       assertThat(Files.size(logFiles(id).get(0))).isLessThan(5000);
     }
     assertThat(latest()).isEqualTo(50);
@@ -247,10 +247,10 @@ class RetentionIT {
     cluster.await(
         "broker " + away + " to catch up",
         WAIT_MILLIS,
-        () -> replica(away).getCommittedEnd() == 120);
+        () -> replica(away).getHighWatermark() == 120);
     assertThat(replica(away).getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
     cluster.await("its files to go", WAIT_MILLIS, () -> replica(away).getFirstIndex() > 10);
-    assertThat(replica(away).getLogStart()).isEqualTo(35);
+    assertThat(replica(away).getLogStartOffset()).isEqualTo(35);
   }
 
   /** A null snapshot, or an entry that is missing, would end the leader instead. */
@@ -275,7 +275,7 @@ class RetentionIT {
     assertThat(replica(leader).getTerm()).isEqualTo(term);
     assertThat(replica(leader).getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
     awaitInStep(away, 90);
-    assertThat(replica(away).getLogStart()).isEqualTo(60);
+    assertThat(replica(away).getLogStartOffset()).isEqualTo(60);
     try (Stream<Path> files = Files.walk(cluster.dataDirectory(away))) {
       assertThat(files.filter(f -> f.getFileName().toString().startsWith("aside-")))
           .as("nothing that retention has removed takes room")
@@ -296,7 +296,7 @@ class RetentionIT {
 
     cluster.start(away);
     awaitInStep(away, 40);
-    assertThat(replica(away).getLogStart()).isEqualTo(40);
+    assertThat(replica(away).getLogStartOffset()).isEqualTo(40);
     // It stands in for the one that goes now.
     cluster.kill(leader);
     assertThat(produce(1, 100).offset()).isEqualTo(40);
@@ -320,7 +320,7 @@ class RetentionIT {
       // Before the next ones go: what is gone it could only copy.
       long all = end + 1;
       cluster.await(
-          "the killed one to follow", WAIT_MILLIS, () -> replica(leader).getCommittedEnd() == all);
+          "the killed one to follow", WAIT_MILLIS, () -> replica(leader).getHighWatermark() == all);
       delete(all);
     }
     restartAll();
@@ -438,7 +438,7 @@ class RetentionIT {
         WAIT_MILLIS,
         () ->
             replica(broker).getHealth() == ReplicaHealth.HEALTH_OK
-                && replica(broker).getCommittedEnd() == end);
+                && replica(broker).getHighWatermark() == end);
   }
 
   /** One file is left, without a record. */

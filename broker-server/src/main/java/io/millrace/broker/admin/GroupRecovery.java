@@ -21,10 +21,10 @@ import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.EntryRange;
-import io.millrace.protocol.message.HeldReplica;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.TermStart;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -147,21 +147,21 @@ public final class GroupRecovery {
     return new RaftMember(PeerIds.brokerOf(peer), peer.getIdx());
   }
 
-  private static HeldReplica held(ReplicaEntry replica, ReplicaStateResponse state) {
-    HeldReplica.Builder held =
-        HeldReplica.newBuilder()
+  private static SurvivingReplica held(ReplicaEntry replica, ReplicaStateResponse state) {
+    SurvivingReplica.Builder held =
+        SurvivingReplica.newBuilder()
             .setBroker(replica.broker())
             .setReplica(RaftMember.of(replica).toString());
     if (state == null || !nameOf(state).equals(RaftMember.of(replica))) {
       return held.build();
     }
-    return held.setAnswers(true)
-        .setWhole(state.getWhole())
+    return held.setReachable(true)
+        .setIntact(state.getIntact())
         .setTerm(state.getTerm())
         .setLastIndex(state.getLastIndex())
         .setLastTerm(state.getLastTerm())
-        .setLogStart(state.getFirstOffset())
-        .setLogEnd(state.getLogEnd())
+        .setLogStartOffset(state.getFirstOffset())
+        .setLogEndOffset(state.getLogEndOffset())
         .build();
   }
 
@@ -234,7 +234,7 @@ public final class GroupRecovery {
     if (endOfA.index() != endOfB.index()) {
       return endOfA.index() > endOfB.index();
     }
-    return a.getWhole() && !b.getWhole();
+    return a.getIntact() && !b.getIntact();
   }
 
   /**
@@ -246,10 +246,10 @@ public final class GroupRecovery {
   private record End(long term, long index, long offset) {
 
     static End of(ReplicaStateResponse state) {
-      if (state.getDamagedCount() == 0) {
-        return new End(state.getLastTerm(), state.getLastIndex(), state.getLogEnd());
+      if (state.getCorruptCount() == 0) {
+        return new End(state.getLastTerm(), state.getLastIndex(), state.getLogEndOffset());
       }
-      EntryRange damaged = state.getDamaged(0);
+      EntryRange damaged = state.getCorrupt(0);
       long last = damaged.getFirstIndex() - 1;
       long term = 0;
       for (TermStart each : state.getTermsList()) {
@@ -275,13 +275,13 @@ public final class GroupRecovery {
         + " of term "
         + end.term()
         + (key.isMetadata() ? "" : ", offset " + end.offset())
-        + (state.getWhole() ? "" : " and has lost entries from its inside")
-        + (state.getDamagedCount() == 0
+        + (state.getIntact() ? "" : " and has lost entries from its inside")
+        + (state.getCorruptCount() == 0
             ? ""
             : "; entries "
-                + state.getDamaged(0).getFirstIndex()
+                + state.getCorrupt(0).getFirstIndex()
                 + " to "
-                + (state.getDamaged(0).getNextIndex() - 1)
+                + (state.getCorrupt(0).getNextIndex() - 1)
                 + " cannot be read, and what stands behind them is set aside")
         + (silent.isEmpty() ? "" : "; no answer from broker " + silent)
         + ". What was acknowledged behind it, if there was anything, is lost";

@@ -148,7 +148,7 @@ public final class ReplicaAdmin implements ReplicaOperations {
         ReplicaStateResponse answer = answers.get(voter.broker());
         if (answer == null) {
           faults.put(voter.broker(), "does not answer");
-        } else if (!answer.getVotes() || !answer.getWhole()) {
+        } else if (!answer.getVotes() || !answer.getIntact()) {
           faults.put(voter.broker(), "does not vote, since its own log is not whole");
         } else if (needed == NO_LEADER) {
           faults.put(voter.broker(), "has no leader that says what there is");

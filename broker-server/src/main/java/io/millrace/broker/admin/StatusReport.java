@@ -24,10 +24,10 @@ import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.protocol.message.RefillStatus;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.protocol.message.SegmentStatus;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -125,8 +125,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
       status.setTopic(topic);
     }
     if (view.refill() != null) {
-      status.setRefill(
-          RefillStatus.newBuilder()
+      status.setResync(
+          ResyncStatus.newBuilder()
               .setStep(view.refill().step())
               .setFromBroker(view.refill().fromBroker())
               .setNextIndex(view.refill().nextIndex())
@@ -143,8 +143,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
           .setFirstIndex(log.firstIndex())
           .setLastIndex(log.lastIndex())
           .setAppliedIndex(running.appliedIndex())
-          .setLogStart(log.logStartOffset())
-          .setLogEnd(log.logEndOffset())
+          .setLogStartOffset(log.logStartOffset())
+          .setLogEndOffset(log.logEndOffset())
           .setBytes(log.sizeBytes())
           .setSegments(log.segmentCount())
           .addAllMembers(running.members().voterNames())
@@ -160,8 +160,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
       Partition partition = partitions.byGroup(view.spec().name());
       if (partition != null) {
         status
-            .setLogStart(partition.logStartOffset())
-            .setCommittedEnd(partition.highWatermark())
+            .setLogStartOffset(partition.logStartOffset())
+            .setHighWatermark(partition.highWatermark())
             .setReadableEnd(partition.readableEnd());
       }
     }
@@ -201,10 +201,10 @@ public final class StatusReport implements BrokerStatusHandler.Source {
 
   private static ReplicaHealth health(StoredHealth health) {
     return switch (health) {
-      case STORED_DAMAGED -> ReplicaHealth.HEALTH_DAMAGED;
+      case STORED_DAMAGED -> ReplicaHealth.HEALTH_CORRUPT;
       case STORED_NO_VOTE, STORED_SUSPECT -> ReplicaHealth.HEALTH_NO_VOTE;
       case STORED_REPLACED -> ReplicaHealth.HEALTH_REPLACED;
-      case STORED_JOINS -> ReplicaHealth.HEALTH_JOINS;
+      case STORED_JOINS -> ReplicaHealth.HEALTH_JOINING;
       default -> ReplicaHealth.HEALTH_OK;
     };
   }
@@ -273,7 +273,7 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     return DiskStatus.newBuilder()
         .setLevel(
             switch (diskSpace.level()) {
-              case NORMAL -> DiskLevel.DISK_ROOMY;
+              case NORMAL -> DiskLevel.DISK_OK;
               case LOW -> DiskLevel.DISK_LOW;
               case CRITICAL -> DiskLevel.DISK_CRITICAL;
             })

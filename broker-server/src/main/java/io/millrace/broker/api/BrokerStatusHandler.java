@@ -94,7 +94,7 @@ public final class BrokerStatusHandler implements RequestHandler {
               .addAllReplicas(source.replicas(segmentsOf))
               .addAllGauges(source.gauges())
               .addAllNetworkFaults(source.networkFaults())
-              .addAllUnreachedPeers(source.unreachedPeers())
+              .addAllUnreachablePeers(source.unreachedPeers())
               .setDisk(source.disk())
               .build();
     } catch (RuntimeException | Error fault) {

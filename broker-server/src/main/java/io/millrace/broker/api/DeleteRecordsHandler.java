@@ -6,6 +6,7 @@ import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsRequest;
 import io.millrace.protocol.message.DeleteRecordsResponse;
@@ -79,7 +80,8 @@ public final class DeleteRecordsHandler implements RequestHandler {
       result.complete(
           error(
               wanted,
-              ErrorCode.UNKNOWN_TOPIC.toInfo(
+              Errors.info(
+                  ErrorCode.UNKNOWN_TOPIC,
                   "a topic id has 16 bytes, this one " + wanted.getTopicId().size())));
     } else if (partition == null) {
       result.complete(error(wanted, partitions.explainMissing(topicId, wanted.getPartition())));
@@ -94,7 +96,8 @@ public final class DeleteRecordsHandler implements RequestHandler {
       List<CompletableFuture<DeleteRecordsResult>> results,
       long waitMillis) {
     ErrorInfo late =
-        ErrorCode.REQUEST_TIMEOUT.toInfo(
+        Errors.info(
+            ErrorCode.REQUEST_TIMEOUT,
             "not committed within " + waitMillis + " ms; it may still be: ask again");
     for (int i = 0; i < results.size(); i++) {
       results.get(i).complete(error(header.getPartitions(i), late));

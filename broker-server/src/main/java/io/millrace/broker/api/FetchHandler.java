@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
@@ -153,8 +154,8 @@ public final class FetchHandler implements RequestHandler {
         .setTerm(partition.leaderTerm())
         .setReadableEnd(readableEnd)
         .setLastStableOffset(readableEnd)
-        .setCommittedEnd(partition.highWatermark())
-        .setLogStart(partition.logStartOffset());
+        .setHighWatermark(partition.highWatermark())
+        .setLogStartOffset(partition.logStartOffset());
     if (fetched.failure() == null) {
       return result;
     }
@@ -164,7 +165,7 @@ public final class FetchHandler implements RequestHandler {
       result.setTruncated(PartitionMessages.range(next, request.getPosition()));
     } else if (error.code() == ErrorCode.OFFSET_OUT_OF_RANGE && next >= 0) {
       // Report the log start offset that the count refers to, even if it has advanced since.
-      result.setLogStart(next);
+      result.setLogStartOffset(next);
       result.setRecordsLost(
           partition.groups().countUnprocessed(group, request.getPosition(), next));
     } else if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {

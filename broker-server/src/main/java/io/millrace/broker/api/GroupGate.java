@@ -9,6 +9,7 @@ import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import java.util.ArrayList;
@@ -57,8 +58,8 @@ record GroupGate(MetadataService metadata, PartitionLookup partitions, RequestLi
     if (topicId == null) {
       return new Found(
           null,
-          ErrorCode.UNKNOWN_TOPIC.toInfo(
-              "a topic id has 16 bytes, this one " + topicIdBytes.size()));
+          Errors.info(
+              ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, this one " + topicIdBytes.size()));
     }
     Partition partition = partitions.find(topicId, number);
     return partition == null

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.netty.util.Timeout;
 import io.netty.util.Timer;
@@ -42,7 +43,8 @@ record PartitionAnswers(Timer timer, DeduplicatingErrorLog errors) {
         timer.newTimeout(
             expired -> {
               ErrorInfo late =
-                  ErrorCode.REQUEST_TIMEOUT.toInfo(
+                  Errors.info(
+                      ErrorCode.REQUEST_TIMEOUT,
                       "not committed within " + waitMillis + " ms; it may still be: ask again");
               for (int i = 0; i < results.size(); i++) {
                 results.get(i).complete(failed.apply(wanted.get(i), late));

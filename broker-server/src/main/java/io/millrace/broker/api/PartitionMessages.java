@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.protocol.frame.Errors;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.GroupReply;
@@ -40,7 +41,7 @@ public final class PartitionMessages {
     if (error == null) {
       return null;
     }
-    ErrorInfo.Builder info = error.code().toInfo(error.message()).toBuilder();
+    ErrorInfo.Builder info = Errors.info(error.code(), error.message()).toBuilder();
     if (error.leaderId() != 0 || error.leaderTerm() != 0) {
       info.setLeader(
           LeaderHint.newBuilder().setBrokerId(error.leaderId()).setTerm(error.leaderTerm()));
@@ -58,7 +59,7 @@ public final class PartitionMessages {
   static ErrorInfo notFound(PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = PartitionId.fromBytes(topicId);
     return id == null
-        ? ErrorCode.UNKNOWN_TOPIC.toInfo("a topic id has 16 bytes, not " + topicId.size())
+        ? Errors.info(ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, not " + topicId.size())
         : partitions.explainMissing(id, partition);
   }
 
@@ -70,7 +71,7 @@ public final class PartitionMessages {
         request.getBefore(),
         error -> {
           if (error == null) {
-            result.setLogStart(partition.logStartOffset());
+            result.setLogStartOffset(partition.logStartOffset());
           } else {
             result.setError(toInfo(error));
           }
@@ -112,8 +113,8 @@ public final class PartitionMessages {
       result
           .setFenceEpoch(outcome.after().fenceEpoch())
           .setHolder(outcome.after().holder())
-          .setLogStart(outcome.logStartOffset())
-          .setCommittedEnd(outcome.highWatermark());
+          .setLogStartOffset(outcome.logStartOffset())
+          .setHighWatermark(outcome.highWatermark());
     }
     if (reply.error() != null) {
       return result.setError(toInfo(reply.error())).build();
@@ -191,8 +192,8 @@ public final class PartitionMessages {
         .setFenceEpoch(offsets.fenceEpoch())
         .setHolder(offsets.holder())
         .setSentEnd(progress.fetchedUpTo())
-        .setLogStart(progress.logStartOffset())
-        .setCommittedEnd(progress.highWatermark());
+        .setLogStartOffset(progress.logStartOffset())
+        .setHighWatermark(progress.highWatermark());
     ProcessedOffsets processed = offsets.processed();
     if (processed != null) {
       result

@@ -54,7 +54,7 @@ public final class PartitionSalvageHandler extends ReadingHandler {
     plan.damaged()
         .forEach(
             gap ->
-                response.addDamaged(
+                response.addCorrupt(
                     EntryRange.newBuilder()
                         .setFirstIndex(gap.firstIndex())
                         .setNextIndex(gap.nextIndex())

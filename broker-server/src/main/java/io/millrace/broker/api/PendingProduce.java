@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.ResponseContext;
@@ -47,7 +48,8 @@ final class PendingProduce {
     ProduceResult late =
         ProduceResult.newBuilder()
             .setError(
-                ErrorCode.REQUEST_TIMEOUT.toInfo(
+                Errors.info(
+                    ErrorCode.REQUEST_TIMEOUT,
                     "not committed within "
                         + waitMillis
                         + " ms; it may still be: retry with the same sequence"))

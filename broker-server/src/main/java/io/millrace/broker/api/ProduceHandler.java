@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -101,7 +102,7 @@ public final class ProduceHandler implements RequestHandler {
         && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
       // The request repeats the CRC to tie each batch to its partition.
       String message = partition.id() + ": the request and its batch have different checksums";
-      done.accept(error(ErrorCode.CORRUPT_BATCH.toInfo(message)));
+      done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
     } else {
       partition.append(
           bytes,
@@ -126,7 +127,7 @@ public final class ProduceHandler implements RequestHandler {
         .setTerm(result.term())
         .setDuplicate(result.duplicate())
         .setFsync(fsync)
-        .setLogStart(partition.logStartOffset())
+        .setLogStartOffset(partition.logStartOffset())
         .build();
   }
 

@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
@@ -58,7 +59,8 @@ public final class TransferLeaderHandler implements RequestHandler {
         ? TransferLeaderResponse.getDefaultInstance()
         : TransferLeaderResponse.newBuilder()
             .setContext(
-                ResponseContext.newBuilder().setError(ErrorCode.REJECTED.toInfo(answer.reason())))
+                ResponseContext.newBuilder()
+                    .setError(Errors.info(ErrorCode.REJECTED, answer.reason())))
             .build();
   }
 }

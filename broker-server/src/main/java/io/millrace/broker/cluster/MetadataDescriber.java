@@ -11,13 +11,14 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaInfo;
-import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.function.IntPredicate;
@@ -59,13 +60,14 @@ final class MetadataDescriber {
     MetadataResponse.Builder response =
         MetadataResponse.newBuilder()
             .setClusterId(self.clusterId())
-            .setAnsweringBroker(self.id())
+            .setRespondingBroker(self.id())
             .setMetadataLeader(group.isReady() ? self.id() : group.leader());
     ResponseContext.Builder context = ResponseContext.newBuilder().setMetadataIndex(state.index());
     long seen = request.getContext().getMetadataIndex();
     if (seen > state.index()) {
       context.setError(
-          ErrorCode.NOT_READY.toInfo(
+          Errors.info(
+              ErrorCode.NOT_READY,
               "broker "
                   + self.id()
                   + " knows the metadata up to index "
@@ -136,8 +138,9 @@ final class MetadataDescriber {
         .setName(name)
         .setError(
             hearsOfNewTopics()
-                ? ErrorCode.UNKNOWN_TOPIC.toInfo(MetadataTransitions.unknownText(name))
-                : ErrorCode.NOT_READY.toInfo(
+                ? Errors.info(ErrorCode.UNKNOWN_TOPIC, MetadataTransitions.unknownText(name))
+                : Errors.info(
+                    ErrorCode.NOT_READY,
                     "broker "
                         + self.id()
                         + " does not know topic '"
@@ -177,9 +180,9 @@ final class MetadataDescriber {
         .setStarted(replica.started())
         .setPlace(
             switch (replica.role()) {
-              case VOTER -> ReplicaPlace.REPLICA_VOTER;
-              case LEAVING -> ReplicaPlace.REPLICA_LEAVING;
-              case LEARNER -> ReplicaPlace.REPLICA_LEARNER;
+              case VOTER -> ReplicaMembership.REPLICA_VOTER;
+              case LEAVING -> ReplicaMembership.REPLICA_LEAVING;
+              case LEARNER -> ReplicaMembership.REPLICA_LEARNER;
             })
         .build();
   }

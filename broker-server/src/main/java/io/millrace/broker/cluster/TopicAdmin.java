@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules.Refusal;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -69,7 +70,7 @@ final class TopicAdmin {
             .or(() -> TopicSettingsRules.checkSettings(request.getSettings()));
     if (fault.isPresent()) {
       return CompletableFuture.completedFuture(
-          createFailed(fault.get().code().toInfo(fault.get().text())));
+          createFailed(Errors.info(fault.get().code(), fault.get().text())));
     }
     UUID id = topicIds.get();
     return submitter
@@ -132,12 +133,14 @@ final class TopicAdmin {
     TopicEntry topic = state.topic(id);
     if (topic == null && state.index() >= createdIndex) {
       return createFailed(
-          ErrorCode.UNKNOWN_TOPIC.toInfo(
+          Errors.info(
+              ErrorCode.UNKNOWN_TOPIC,
               "topic " + name + " was created and, while its partitions started, deleted again"));
     }
     if (topic == null) {
       return createFailed(
-          ErrorCode.IN_PROGRESS.toInfo(
+          Errors.info(
+              ErrorCode.IN_PROGRESS,
               "topic "
                   + name
                   + " is created, but this broker knows the metadata only up to index "
@@ -154,7 +157,8 @@ final class TopicAdmin {
     ResponseContext.Builder context = context();
     if (led < topic.partitions().size()) {
       context.setError(
-          ErrorCode.IN_PROGRESS.toInfo(
+          Errors.info(
+              ErrorCode.IN_PROGRESS,
               "topic "
                   + name
                   + " is created, "
@@ -202,7 +206,8 @@ final class TopicAdmin {
                       .setContext(
                           context()
                               .setError(
-                                  ErrorCode.UNKNOWN_TOPIC.toInfo(
+                                  Errors.info(
+                                      ErrorCode.UNKNOWN_TOPIC,
                                       "topic " + name + " was changed and then deleted")))
                       .build()
                   : response.setTopic(describer.describe(topic)).build();
@@ -215,7 +220,8 @@ final class TopicAdmin {
     if (name.isEmpty() || name.length() > TopicSettingsRules.MAX_NAME_LENGTH) {
       return CompletableFuture.completedFuture(
           deleteFailed(
-              ErrorCode.INVALID_TOPIC_NAME.toInfo(
+              Errors.info(
+                  ErrorCode.INVALID_TOPIC_NAME,
                   "a topic name has 1 to "
                       + TopicSettingsRules.MAX_NAME_LENGTH
                       + " characters, this one "

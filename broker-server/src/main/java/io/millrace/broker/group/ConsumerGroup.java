@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
-import io.millrace.broker.group.message.RemoveGroup;
+import io.millrace.broker.cluster.metadata.group.RemoveGroup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.HeartbeatKind;
 import java.util.ArrayList;

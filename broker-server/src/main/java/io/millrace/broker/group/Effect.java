@@ -1,8 +1,8 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.group.message.RemoveGroup;
-import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.group.RemoveGroup;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 
 /** What a step of the coordinator wants done, in order. */
 public sealed interface Effect {

@@ -20,7 +20,7 @@ final class GroupDescriber {
     }
     for (MemberEntry member : group.entry().members().values()) {
       if (!group.assignmentOf(member, nowMillis).pending().isEmpty()) {
-        return GroupPhase.PHASE_HANDING_OVER;
+        return GroupPhase.PHASE_REBALANCING;
       }
     }
     return GroupPhase.PHASE_STABLE;
@@ -58,7 +58,7 @@ final class GroupDescriber {
             .setInstance(member.instance())
             .setClientId(member.clientId())
             .setSessionTimeoutMillis(member.sessionMillis())
-            .setSilentMillis(-1)
+            .setHeartbeatAgeMillis(-1)
             .addAllTopics(member.subscription().topics())
             .addAllPatterns(member.subscription().patterns())
             .addAllAssigned(assignment.assigned())
@@ -66,7 +66,7 @@ final class GroupDescriber {
     Heartbeat last = session.last();
     if (last != null) {
       info.setHost(last.host())
-          .setSilentMillis(session.silentMillis(nowMillis))
+          .setHeartbeatAgeMillis(session.silentMillis(nowMillis))
           .addAllNotes(last.notes());
     }
     session

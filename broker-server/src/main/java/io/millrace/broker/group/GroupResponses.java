@@ -3,6 +3,7 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -20,7 +21,7 @@ final class GroupResponses {
   /** Right for every kind of request. */
   static Message error(ErrorCode code, String text) {
     return BareResponse.newBuilder()
-        .setContext(ResponseContext.newBuilder().setError(code.toInfo(text)))
+        .setContext(ResponseContext.newBuilder().setError(Errors.info(code, text)))
         .build();
   }
 

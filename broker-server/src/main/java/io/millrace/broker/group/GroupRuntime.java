@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
@@ -152,7 +153,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               }
             });
     if (!taken) {
-      answer.accept(error(ErrorCode.SHUTTING_DOWN.toInfo("this broker stops")));
+      answer.accept(error(Errors.info(ErrorCode.SHUTTING_DOWN, "this broker stops")));
     }
   }
 
@@ -161,10 +162,12 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       int leader = group.leader();
       BrokerEntry broker = group.state().broker(leader);
       if (leader == 0 || leader == self || broker == null) {
-        return ErrorCode.NOT_READY.toInfo(
+        return Errors.info(
+            ErrorCode.NOT_READY,
             "no coordinator of groups is known to broker " + self + " at this moment");
       }
-      return ErrorCode.NOT_LEADER.toInfo("broker " + leader + " coordinates groups").toBuilder()
+      return Errors.info(ErrorCode.NOT_LEADER, "broker " + leader + " coordinates groups")
+          .toBuilder()
           .setLeader(
               LeaderHint.newBuilder()
                   .setBrokerId(leader)
@@ -173,14 +176,16 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
           .build();
     }
     if (!group.isFresh()) {
-      return ErrorCode.NOT_READY.toInfo(
+      return Errors.info(
+          ErrorCode.NOT_READY,
           "no majority of the metadata voters confirms that broker "
               + self
               + " still coordinates groups");
     }
     int level = group.state().featureLevel();
     return level < MetadataState.GROUPS_FEATURE_LEVEL
-        ? ErrorCode.NOT_READY.toInfo(
+        ? Errors.info(
+            ErrorCode.NOT_READY,
             "the cluster is at feature level "
                 + level
                 + ", groups need "
@@ -285,7 +290,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     if (group.state().featureLevel() < MetadataState.GROUPS_FEATURE_LEVEL) {
       // Brokers that do not know the entry would stop.
       ProposalResult early =
-          ProposalResult.failed(ErrorCode.NOT_READY.toInfo("feature level too low"));
+          ProposalResult.failed(Errors.info(ErrorCode.NOT_READY, "feature level too low"));
       execute(() -> proposalEnded(term, name, early));
       return;
     }
@@ -296,7 +301,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               ProposalResult end =
                   failure != null
                       ? ProposalResult.failed(
-                          ErrorCode.OUTCOME_UNKNOWN.toInfo("the entry failed: " + failure))
+                          Errors.info(ErrorCode.OUTCOME_UNKNOWN, "the entry failed: " + failure))
                       : end(outcome);
               execute(() -> proposalEnded(term, name, end));
             });
@@ -307,7 +312,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       ErrorCode code =
           failed.failure().certainlyNotAppended() ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN;
       return ProposalResult.failed(
-          code.toInfo("the entry of the group failed: " + failed.failure().reason()));
+          Errors.info(code, "the entry of the group failed: " + failed.failure().reason()));
     }
     MetadataResult result = ((ProposalOutcome.Applied) outcome).result();
     ErrorCode code = MetadataResults.code(result);

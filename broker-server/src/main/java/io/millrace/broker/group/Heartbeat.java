@@ -5,12 +5,13 @@ import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.MemberNote;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -56,7 +57,7 @@ public record Heartbeat(
   public static ErrorInfo validate(GroupHeartbeatRequest request) {
     String name = GroupNames.validate(request.getGroup());
     if (name != null) {
-      return ErrorCode.INVALID_GROUP_NAME.toInfo(name);
+      return Errors.info(ErrorCode.INVALID_GROUP_NAME, name);
     }
     if (request.getKind() == HeartbeatKind.UNRECOGNIZED) {
       return malformed("heartbeat of unknown kind " + request.getKindValue());
@@ -77,7 +78,8 @@ public record Heartbeat(
     }
     int session = request.getSessionTimeoutMillis();
     if (session != 0 && (session < MIN_SESSION_MILLIS || session > MAX_SESSION_MILLIS)) {
-      return ErrorCode.INVALID_SETTING.toInfo(
+      return Errors.info(
+          ErrorCode.INVALID_SETTING,
           "session timeout is "
               + session
               + " ms; it must be "
@@ -94,7 +96,8 @@ public record Heartbeat(
               + "; they must not be negative");
     }
     if (Assignor.named(request.getAssignor()) == null) {
-      return ErrorCode.INVALID_SETTING.toInfo(
+      return Errors.info(
+          ErrorCode.INVALID_SETTING,
           "assignor is '" + request.getAssignor() + "'; it must be sticky, range or uniform");
     }
     return validateSizes(request);
@@ -115,12 +118,12 @@ public record Heartbeat(
               + GroupNames.MAX_CHARS
               + " characters");
     }
-    if (request.getHeldCount() > MAX_HELD || request.getRefusedCount() > MAX_HELD) {
+    if (request.getHeldCount() > MAX_HELD || request.getRejectedCount() > MAX_HELD) {
       return malformed(
           "heartbeat with "
               + request.getHeldCount()
               + " held partitions and "
-              + request.getRefusedCount()
+              + request.getRejectedCount()
               + " refused claims; at most "
               + MAX_HELD);
     }
@@ -154,7 +157,7 @@ public record Heartbeat(
   }
 
   private static ErrorInfo malformed(String text) {
-    return ErrorCode.MALFORMED_REQUEST.toInfo(text);
+    return Errors.info(ErrorCode.MALFORMED_REQUEST, text);
   }
 
   /** Of a request that is not refused. */
@@ -170,7 +173,7 @@ public record Heartbeat(
           each.getClaimEpoch());
     }
     Map<GroupPartition, Long> rejected = new TreeMap<>();
-    for (RefusedClaim each : request.getRefusedList()) {
+    for (RejectedClaim each : request.getRejectedList()) {
       UUID topicId = GroupPartition.topicId(each.getTopicId());
       if (topicId != null) {
         rejected.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import java.util.Collection;
 import java.util.List;
@@ -19,7 +20,8 @@ public interface PartitionLookup {
 
   /** What to answer when {@link #find} returns null; whoever knows the metadata can say more. */
   default ErrorInfo explainMissing(UUID topicId, int partition) {
-    return ErrorCode.UNKNOWN_PARTITION.toInfo(
+    return Errors.info(
+        ErrorCode.UNKNOWN_PARTITION,
         "partition " + partition + " of topic id " + topicId + " is not on this broker");
   }
 }

@@ -129,7 +129,7 @@ final class Sequencer {
   void moveLogStart(long logStartOffset, Consumer<PartitionError> done) {
     ByteBuffer entry =
         ControlBatch.encode(
-            ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(logStartOffset).build());
+            ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(logStartOffset).build());
     command(entry, true, null, done);
   }
 

@@ -315,9 +315,9 @@ public final class FailureDetector implements AutoCloseable {
       network.ping(
           brokerId,
           PeerPingRequest.newBuilder()
-              .setLife(life)
+              .setProcessEpoch(life)
               .setSentNanos(sentNanos)
-              .setSeenLife(seenLife)
+              .setSeenProcessEpoch(seenLife)
               .setSeenNanos(seenNanos)
               .setDiskLow(network.disks().ownIsLow())
               .setClockMillis(network.clock().ownMillis())

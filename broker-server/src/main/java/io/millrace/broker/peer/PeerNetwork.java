@@ -286,7 +286,11 @@ public final class PeerNetwork implements AutoCloseable {
     FailureDetector watching = detector;
     if (watching != null) {
       watching.pinged(
-          brokerId, ping.getLife(), ping.getSentNanos(), ping.getSeenLife(), ping.getSeenNanos());
+          brokerId,
+          ping.getProcessEpoch(),
+          ping.getSentNanos(),
+          ping.getSeenProcessEpoch(),
+          ping.getSeenNanos());
     }
   }
 

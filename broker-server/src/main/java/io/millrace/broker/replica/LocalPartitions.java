@@ -19,6 +19,7 @@ import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.TopicSettings;
@@ -93,11 +94,13 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   public ErrorInfo explainMissing(UUID topicId, int partition) {
     TopicEntry topic = metadata.state().topic(topicId);
     if (topic == null) {
-      return ErrorCode.UNKNOWN_TOPIC.toInfo(
+      return Errors.info(
+          ErrorCode.UNKNOWN_TOPIC,
           "topic id " + topicId + " is unknown: the topic was deleted or never existed");
     }
     if (topic.partition(partition) == null) {
-      return ErrorCode.UNKNOWN_PARTITION.toInfo(
+      return Errors.info(
+          ErrorCode.UNKNOWN_PARTITION,
           "topic "
               + topic.name()
               + " has partitions 0 to "
@@ -107,7 +110,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     }
     LeaderDirectory.Leader leader = leaders.leader(topicId, partition);
     if (topic.partition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
-      return ErrorCode.NOT_READY.toInfo(
+      return Errors.info(
+          ErrorCode.NOT_READY,
           topic.name()
               + "-"
               + partition
@@ -115,8 +119,9 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
               + brokerId
               + "; see `cluster status`");
     }
-    return ErrorCode.NOT_LEADER
-        .toInfo(topic.name() + "-" + partition + " is not led by broker " + brokerId)
+    return Errors.info(
+            ErrorCode.NOT_LEADER,
+            topic.name() + "-" + partition + " is not led by broker " + brokerId)
         .toBuilder()
         .setLeader(LeaderHint.newBuilder().setBrokerId(leader.broker()).setTerm(leader.term()))
         .build();

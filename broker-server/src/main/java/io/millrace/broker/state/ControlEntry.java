@@ -43,7 +43,7 @@ public sealed interface ControlEntry {
       }
       return switch (record.type()) {
         case TIME -> new Time(TimeEntry.parseFrom(record.value()).getLogTimeMillis());
-        case LOG_START -> new LogStart(LogStartEntry.parseFrom(record.value()).getLogStart());
+        case LOG_START -> new LogStart(LogStartEntry.parseFrom(record.value()).getLogStartOffset());
         case PRODUCER_EXPIRE ->
             new ProducerExpire(
                 ProducerExpireEntry.parseFrom(record.value()).getIdleSinceBeforeMillis());

@@ -94,7 +94,7 @@ public final class PartitionState<H> {
     return PartitionImage.newBuilder()
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
-        .setLogStart(logStartOffset)
+        .setLogStartOffset(logStartOffset)
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
         .addAllGroups(groups.toImage())
@@ -119,7 +119,7 @@ public final class PartitionState<H> {
               + IMAGE_VERSION_WITH_GROUPS);
     }
     nextOffset = image.getNextOffset();
-    logStartOffset = image.getLogStart();
+    logStartOffset = image.getLogStartOffset();
     logTime = image.getLogTimeMillis();
     producers.restore(image.getProducersList());
     groups.restore(image.getGroupsList());

@@ -275,13 +275,13 @@ class DataPathTest {
             ErrorCode.OFFSET_OUT_OF_RANGE,
             ErrorCode.UNKNOWN_PARTITION,
             ErrorCode.UNKNOWN_TOPIC);
-    assertThat(results.get(0).getLogStart()).isEqualTo(2);
+    assertThat(results.get(0).getLogStartOffset()).isEqualTo(2);
 
     client.send(ApiKind.FETCH, 6, fetchFrom(0).build());
     FetchResult lost = client.read().header(FetchResponse.parser()).getResults(0);
     assertThat(ErrorCode.of(lost.getError().getCode())).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(lost.getRecordsLost()).isEqualTo(2);
-    assertThat(lost.getLogStart()).isEqualTo(2);
+    assertThat(lost.getLogStartOffset()).isEqualTo(2);
     client.send(ApiKind.FETCH, 7, fetchFrom(2).build());
     assertThat(values(client.read().payload())).contains("2=c");
   }
@@ -295,7 +295,7 @@ class DataPathTest {
     raft.release();
     List<DeleteRecordsResult> again = delete(5000, before(1));
     assertThat(again).extracting(DataPathTest::code).containsExactly(ErrorCode.NONE);
-    assertThat(again.get(0).getLogStart()).isEqualTo(1);
+    assertThat(again.get(0).getLogStartOffset()).isEqualTo(1);
   }
 
   // -------------------------------------------------------------------------------------- produce

@@ -33,7 +33,7 @@ final class FakeMetadata implements MetadataService {
   public MetadataResponse describe(MetadataRequest request) {
     return MetadataResponse.newBuilder()
         .setClusterId("shop")
-        .setAnsweringBroker(request.getTopicsCount())
+        .setRespondingBroker(request.getTopicsCount())
         .build();
   }
 

@@ -109,7 +109,7 @@ class RoutesTest {
   void metadataIsDescribed() {
     MetadataHandler handler = new MetadataHandler(metadata, () -> true, new RequestLimits(1, 2));
     handle(handler, MetadataRequest.newBuilder().addTopics("a").addTopics("b").build());
-    assertThat(((MetadataResponse) responder.header).getAnsweringBroker()).isEqualTo(2);
+    assertThat(((MetadataResponse) responder.header).getRespondingBroker()).isEqualTo(2);
   }
 
   @Test
@@ -289,7 +289,7 @@ class RoutesTest {
     List<String> heard = new ArrayList<>();
     handle(
         new PeerPingHandler((broker, ping) -> heard.add(broker + " sent " + ping.getSentNanos())),
-        PeerPingRequest.newBuilder().setLife(1).setSentNanos(77).build());
+        PeerPingRequest.newBuilder().setProcessEpoch(1).setSentNanos(77).build());
     assertThat(heard).containsExactly("2 sent 77");
     assertThat(responder.silent).isTrue();
     assertThat(responder.header).isNull();
@@ -397,7 +397,7 @@ class RoutesTest {
     assertThat(status.getReplicas(0).getGroup()).isEqualTo("meta");
     assertThat(status.getGauges(0).getLimit()).isEqualTo(2);
     assertThat(status.getNetworkFaults(0).getBrokerId()).isEqualTo(4);
-    assertThat(status.getUnreachedPeersList()).containsExactly(2, 5);
+    assertThat(status.getUnreachablePeersList()).containsExactly(2, 5);
   }
 
   @Test

@@ -459,7 +459,7 @@ class TopicAdminTest {
     MetadataResponse all = cluster.node(2).metadata.describe(MetadataRequest.getDefaultInstance());
     assertThat(all.getClusterId()).isEqualTo(FakeCluster.CLUSTER_ID);
     assertThat(all.getMetadataLeader()).isEqualTo(1);
-    assertThat(all.getAnsweringBroker()).isEqualTo(2);
+    assertThat(all.getRespondingBroker()).isEqualTo(2);
     assertThat(all.getBrokersList())
         .extracting(BrokerInfo::getReachable)
         .containsExactly(true, true, false);

@@ -6,9 +6,10 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.group.message.RemoveGroup;
-import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.group.RemoveGroup;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupDeleteRequest;
@@ -23,7 +24,7 @@ import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.MemberNote;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -300,7 +301,7 @@ class GroupCoordinatorTest {
     Call a = send(join("a"));
     proposals.clear();
     ProposalResult failed =
-        ProposalResult.failed(ErrorCode.REQUEST_TIMEOUT.toInfo("no majority answered"));
+        ProposalResult.failed(Errors.info(ErrorCode.REQUEST_TIMEOUT, "no majority answered"));
     perform(coordinator.onProposalResult(view, GROUP, failed, now));
     assertThat(proposals).isEmpty();
     now += 150;
@@ -496,8 +497,8 @@ class GroupCoordinatorTest {
     AssignedPartition first = a.assignment().getAssigned(0);
     send(
         after("a", a)
-            .addRefused(
-                RefusedClaim.newBuilder()
+            .addRejected(
+                RejectedClaim.newBuilder()
                     .setTopicId(first.getTopicId())
                     .setPartition(0)
                     .setFenceEpoch(5000)));
@@ -575,7 +576,10 @@ class GroupCoordinatorTest {
     proposals.remove();
     perform(
         coordinator.onProposalResult(
-            view, GROUP, ProposalResult.failed(ErrorCode.NOT_READY.toInfo("no majority")), now));
+            view,
+            GROUP,
+            ProposalResult.failed(Errors.info(ErrorCode.NOT_READY, "no majority")),
+            now));
     assertThat(proposals).isEmpty();
     assertThat(coordinator.dueMillis()).isEqualTo(now + 100);
     tickWhenDue();
@@ -689,12 +693,12 @@ class GroupCoordinatorTest {
     Call call = new Call();
     perform(coordinator.describe(view, GROUP, call, now));
     GroupDescribeResponse told = (GroupDescribeResponse) call.answer;
-    assertThat(told.getPhase()).isEqualTo(GroupPhase.PHASE_HANDING_OVER);
+    assertThat(told.getPhase()).isEqualTo(GroupPhase.PHASE_REBALANCING);
     assertThat(told.getTopicsList()).hasSize(1);
     GroupMemberInfo first = told.getMembers(0);
     assertThat(first.getMember()).isEqualTo("a");
     assertThat(first.getHost()).isEqualTo("1.2.3.4");
-    assertThat(first.getSilentMillis()).isEqualTo(700);
+    assertThat(first.getHeartbeatAgeMillis()).isEqualTo(700);
     assertThat(first.getNotesList()).containsExactly(note);
     assertThat(first.getHeldCount()).isEqualTo(4);
     assertThat(told.getMembers(1).getPendingCount()).isEqualTo(2);

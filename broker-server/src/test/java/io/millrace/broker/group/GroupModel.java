@@ -3,13 +3,14 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -107,7 +108,7 @@ final class GroupModel {
     }
     boolean lost = random.nextInt(10) == 0;
     ProposalResult end =
-        ProposalResult.failed(ErrorCode.OUTCOME_UNKNOWN.toInfo("no answer of a majority"));
+        ProposalResult.failed(Errors.info(ErrorCode.OUTCOME_UNKNOWN, "no answer of a majority"));
     if (!lost || random.nextBoolean()) {
       boolean tookEffect = append(next);
       if (!lost) {

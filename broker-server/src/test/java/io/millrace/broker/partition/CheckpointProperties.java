@@ -91,7 +91,7 @@ class CheckpointProperties {
             log.add(
                 ControlBatch.encode(
                     ControlType.LOG_START,
-                    LogStartEntry.newBuilder().setLogStart(end * (value % 10) / 10).build()));
+                    LogStartEntry.newBuilder().setLogStartOffset(end * (value % 10) / 10).build()));
         case 3 -> log.add(ControlBatch.encode(ControlType.NO_OP.code(), new byte[0]));
         case 4 -> {
           log.add(Batches.plain(1 + value % 3, 1));

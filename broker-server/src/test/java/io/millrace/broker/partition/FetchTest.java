@@ -71,11 +71,11 @@ class FetchTest {
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L, 7L);
     assertThat(fetch.result(0).getSize()).isEqualTo(fetch.response.slices().get(0).bytes());
     assertThat(fetch.result(0).getReadableEnd()).isEqualTo(9);
-    assertThat(fetch.result(0).getCommittedEnd()).isEqualTo(9);
+    assertThat(fetch.result(0).getHighWatermark()).isEqualTo(9);
     assertThat(fetch.result(0).getLastStableOffset()).isEqualTo(9);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(9);
     assertThat(fetch.result(0).getTerm()).isEqualTo(1);
-    assertThat(fetch.result(0).getLogStart()).isZero();
+    assertThat(fetch.result(0).getLogStartOffset()).isZero();
     partition(0).raft.commitAll();
   }
 
@@ -187,11 +187,11 @@ class FetchTest {
         .raft
         .commitForeign(
             ControlBatch.encode(
-                ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(7).build()));
+                ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(7).build()));
     Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(2)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(fetch.result(0).getRecordsLost()).isEqualTo(5);
-    assertThat(fetch.result(0).getLogStart()).isEqualTo(7);
+    assertThat(fetch.result(0).getLogStartOffset()).isEqualTo(7);
     assertThat(answeredAtOnce(fixture.fetch(partition(0).from(-1))).code(0))
         .isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(answeredAtOnce(fixture.fetch(partition(0).from(7))).code(0))

@@ -108,7 +108,7 @@ class GroupOffsetManagerTest {
     assertThat(second.getMetadata()).isEqualTo("x");
     assertThat(second.getStarted()).isFalse();
     assertThat(second.getFenceEpoch()).isEqualTo(9);
-    assertThat(second.getCommittedEnd()).isEqualTo(40);
+    assertThat(second.getHighWatermark()).isEqualTo(40);
   }
 
   @Test
@@ -337,11 +337,11 @@ class GroupOffsetManagerTest {
     assertThat(read().getLagRecords()).isEqualTo(7);
     ClaimResult next = claim(6, "n");
     assertThat(next.getRecordsLost()).isEqualTo(16);
-    assertThat(next.getLogStart()).isEqualTo(30);
+    assertThat(next.getLogStartOffset()).isEqualTo(30);
     FetchFixture.Fetch fetch = fetches.fetch(fetchOf(6, 10));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(fetch.result(0).getRecordsLost()).isEqualTo(16);
-    assertThat(fetch.result(0).getLogStart()).isEqualTo(30);
+    assertThat(fetch.result(0).getLogStartOffset()).isEqualTo(30);
     commit(at(6, 33));
     assertThat(read().getRecordsLost()).isZero();
   }

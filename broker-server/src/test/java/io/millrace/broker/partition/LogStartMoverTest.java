@@ -94,7 +94,7 @@ class LogStartMoverTest {
     fixture.raft.commitAll();
 
     assertThat(code(deletion)).isEqualTo(ErrorCode.NONE);
-    assertThat(deletion.join().getLogStart()).isEqualTo(7);
+    assertThat(deletion.join().getLogStartOffset()).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_EARLIEST)).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
     assertThat(readAt(2).nextValidOffset()).isEqualTo(7);
@@ -112,7 +112,7 @@ class LogStartMoverTest {
     for (long before : new long[] {0, 3, 6}) {
       CompletableFuture<DeleteRecordsResult> again = delete(before);
       assertThat(code(again)).isEqualTo(ErrorCode.NONE);
-      assertThat(again.join().getLogStart()).isEqualTo(6);
+      assertThat(again.join().getLogStartOffset()).isEqualTo(6);
     }
     assertThat(fixture.raft.proposals()).isEqualTo(proposals);
   }

@@ -125,7 +125,7 @@ class LongPollTest {
     fixture.timer.advance(1);
     assertThat(fetch.done()).isTrue();
     assertThat(fetch.response.slices()).isEmpty();
-    assertThat(fetch.result(0).getCommittedEnd()).isEqualTo(3);
+    assertThat(fetch.result(0).getHighWatermark()).isEqualTo(3);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(3);
     assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
     assertThat(fixture.counters.value(Counter.FETCHES_EXPIRED)).isEqualTo(1);

@@ -161,7 +161,7 @@ class PartitionTest {
 
   private static ByteBuffer logStartOffset(long offset) {
     return ControlBatch.encode(
-        ControlType.LOG_START, LogStartEntry.newBuilder().setLogStart(offset).build());
+        ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(offset).build());
   }
 
   // ---------------------------------------------------------------------------------- checkpoint

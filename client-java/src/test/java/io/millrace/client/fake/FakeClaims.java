@@ -2,6 +2,7 @@ package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;
@@ -59,12 +60,12 @@ final class FakeClaims {
           requested.getEpoch() > of.fence
               || requested.getEpoch() == of.fence && of.holder.equals(request.getMember());
       if (p == null) {
-        result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
+        result.setError(Errors.info(ErrorCode.UNKNOWN_TOPIC, "no such topic id"));
       } else if (p.leader != broker.id) {
         result.setError(cluster.notLeader(p));
       } else if (!taken) {
         result
-            .setError(ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence))
+            .setError(Errors.info(ErrorCode.CLAIM_FENCED, "claimed with " + of.fence))
             .setFenceEpoch(of.fence);
       } else {
         of.fence = requested.getEpoch();
@@ -81,8 +82,8 @@ final class FakeClaims {
         }
         result
             .setOffset(of.offset)
-            .setLogStart(p.logStartOffset)
-            .setCommittedEnd(p.end)
+            .setLogStartOffset(p.logStartOffset)
+            .setHighWatermark(p.end)
             .setRecordsLost(missing(of, 0, p.logStartOffset))
             .setFenceEpoch(of.fence)
             .setHolder(of.holder);
@@ -135,15 +136,15 @@ final class FakeClaims {
       GroupState of =
           groupState(request.getGroup(), requested.getTopicId(), requested.getPartition());
       if (p == null) {
-        result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
+        result.setError(Errors.info(ErrorCode.UNKNOWN_TOPIC, "no such topic id"));
       } else if (p.leader != broker.id) {
         result.setError(cluster.notLeader(p));
       } else if (requested.getClaimEpoch() < of.fence) {
-        result.setError(ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence));
+        result.setError(Errors.info(ErrorCode.CLAIM_FENCED, "claimed with " + of.fence));
       } else if (requested.getClaimEpoch() > of.fence || !of.held) {
-        result.setError(ErrorCode.NOT_CLAIMED.toInfo("not claimed"));
+        result.setError(Errors.info(ErrorCode.NOT_CLAIMED, "not claimed"));
       } else if (requested.getOffset() > p.end) {
-        result.setError(ErrorCode.OFFSET_OUT_OF_RANGE.toInfo("beyond the end"));
+        result.setError(Errors.info(ErrorCode.OFFSET_OUT_OF_RANGE, "beyond the end"));
       } else {
         store(of, requested);
         result.setOffset(of.offset).setFenceEpoch(of.fence).setHolder(of.holder);
@@ -185,8 +186,10 @@ final class FakeClaims {
     }
     GroupState of = groupState(group, topicId, partition);
     if (claimEpoch < of.fence) {
-      return ErrorCode.CLAIM_FENCED.toInfo("claimed with " + of.fence);
+      return Errors.info(ErrorCode.CLAIM_FENCED, "claimed with " + of.fence);
     }
-    return claimEpoch == of.fence && of.held ? null : ErrorCode.NOT_CLAIMED.toInfo("not claimed");
+    return claimEpoch == of.fence && of.held
+        ? null
+        : Errors.info(ErrorCode.NOT_CLAIMED, "not claimed");
   }
 }

@@ -6,6 +6,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.ErrorInfo;
@@ -307,7 +308,8 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   ErrorInfo notLeader(FakePartition p) {
-    ErrorInfo.Builder error = ErrorCode.NOT_LEADER.toInfo("leader is " + p.leader).toBuilder();
+    ErrorInfo.Builder error =
+        Errors.info(ErrorCode.NOT_LEADER, "leader is " + p.leader).toBuilder();
     if (hints && p.leader != 0) {
       error.setLeader(
           LeaderHint.newBuilder()

@@ -2,6 +2,7 @@ package io.millrace.client.fake;
 
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
@@ -163,7 +164,7 @@ final class FakeFetches {
       FetchPartition requested,
       FetchResult.Builder result) {
     if (p == null) {
-      result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
+      result.setError(Errors.info(ErrorCode.UNKNOWN_TOPIC, "no such topic id"));
       return false;
     }
     if (p.leader != broker.id) {
@@ -172,13 +173,13 @@ final class FakeFetches {
     }
     result
         .setTerm(p.term)
-        .setLogStart(p.logStartOffset)
-        .setCommittedEnd(p.end)
+        .setLogStartOffset(p.logStartOffset)
+        .setHighWatermark(p.end)
         .setReadableEnd(p.visibleEnd());
     long position = requested.getPosition();
     if (position < p.logStartOffset) {
       result
-          .setError(ErrorCode.OFFSET_OUT_OF_RANGE.toInfo("below the log start"))
+          .setError(Errors.info(ErrorCode.OFFSET_OUT_OF_RANGE, "below the log start"))
           .setRecordsLost(
               group.isEmpty()
                   ? p.logStartOffset - position
@@ -193,10 +194,10 @@ final class FakeFetches {
           requested.getLastFetchedTerm() > 0 && requested.getLastFetchedTerm() < p.term;
       if (readBefore) {
         result
-            .setError(ErrorCode.LOG_TRUNCATED.toInfo("the tail is gone"))
+            .setError(Errors.info(ErrorCode.LOG_TRUNCATED, "the tail is gone"))
             .setTruncated(OffsetRange.newBuilder().setFirst(p.end).setEnd(position));
       } else {
-        result.setError(ErrorCode.OFFSET_OUT_OF_RANGE.toInfo("beyond the end"));
+        result.setError(Errors.info(ErrorCode.OFFSET_OUT_OF_RANGE, "beyond the end"));
       }
       return false;
     }

@@ -3,13 +3,14 @@ package io.millrace.client.fake;
 import com.google.protobuf.ByteString;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.LeaderHint;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import io.netty.channel.Channel;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -75,7 +76,8 @@ final class FakeGroups {
   void heartbeat(
       FakeBroker broker, Channel channel, int correlation, GroupHeartbeatRequest request) {
     if (broker.id != coordinator) {
-      ErrorInfo.Builder error = ErrorCode.NOT_LEADER.toInfo("not the coordinator").toBuilder();
+      ErrorInfo.Builder error =
+          Errors.info(ErrorCode.NOT_LEADER, "not the coordinator").toBuilder();
       error.setLeader(
           LeaderHint.newBuilder()
               .setBrokerId(coordinator)
@@ -94,7 +96,7 @@ final class FakeGroups {
       return;
     }
     if (member == null && request.getKind() != HeartbeatKind.HEARTBEAT_JOIN) {
-      fail(channel, correlation, ErrorCode.UNKNOWN_MEMBER.toInfo("no such member"));
+      fail(channel, correlation, Errors.info(ErrorCode.UNKNOWN_MEMBER, "no such member"));
       return;
     }
     if (member == null) {
@@ -113,7 +115,7 @@ final class FakeGroups {
     if (request.getRevision() != 0 && request.getRevision() == revision(group, request)) {
       member.offered.clear();
     }
-    for (RefusedClaim rejected : request.getRefusedList()) {
+    for (RejectedClaim rejected : request.getRejectedList()) {
       PartId id = new PartId(rejected.getTopicId(), rejected.getPartition());
       Target target = group.targets.get(id);
       if (target != null && target.epoch() <= rejected.getFenceEpoch()) {
@@ -160,7 +162,7 @@ final class FakeGroups {
     rebalance(group);
     Member member = group.members.get(request.getMember());
     if (member == null) {
-      fail(channel, correlation, ErrorCode.UNKNOWN_MEMBER.toInfo("removed"));
+      fail(channel, correlation, Errors.info(ErrorCode.UNKNOWN_MEMBER, "removed"));
       return;
     }
     boolean over = System.nanoTime() - deadline >= 0 || member.heartbeats > number;

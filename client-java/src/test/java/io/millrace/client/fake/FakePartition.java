@@ -7,6 +7,7 @@ import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceResult;
@@ -51,10 +52,10 @@ public final class FakePartition {
       if (batch.remaining() >= BatchHeader.SIZE) {
         producers.rejected(BatchHeader.read(batch, batch.position()));
       }
-      return error(e.code().toInfo(e.getMessage()));
+      return error(Errors.info(e.code(), e.getMessage()));
     }
     if (header.crc() != statedCrc) {
-      return error(ErrorCode.CORRUPT_BATCH.toInfo("stated CRC differs"));
+      return error(Errors.info(ErrorCode.CORRUPT_BATCH, "stated CRC differs"));
     }
     FakeProducers.Decision decision = producers.decide(header, resume);
     if (decision.duplicate() != null) {
@@ -62,7 +63,7 @@ public final class FakePartition {
     }
     if (decision.refusal() != null) {
       producers.rejected(header);
-      return error(decision.refusal().toInfo(""));
+      return error(Errors.info(decision.refusal(), ""));
     }
     ByteBuffer stored = ByteBuffer.allocate(batch.remaining());
     stored.put(batch.duplicate()).flip();

@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -197,7 +198,7 @@ final class FakeRequests {
             .setContext(cluster.context())
             .setClusterId(cluster.clusterId)
             .setMetadataLeader(cluster.groups.coordinator)
-            .setAnsweringBroker(requested.id);
+            .setRespondingBroker(requested.id);
     for (FakeBroker broker : cluster.brokers.values()) {
       response.addBrokers(
           BrokerInfo.newBuilder()
@@ -221,7 +222,7 @@ final class FakeRequests {
     TopicInfo.Builder info = TopicInfo.newBuilder().setName(name);
     if (partitions == null) {
       ErrorCode code = isolated ? ErrorCode.NOT_READY : ErrorCode.UNKNOWN_TOPIC;
-      return info.setError(code.toInfo("no topic " + name)).build();
+      return info.setError(Errors.info(code, "no topic " + name)).build();
     }
     info.setId(partitions.get(0).topicId)
         .setSettings(
@@ -245,7 +246,8 @@ final class FakeRequests {
           channel,
           ApiKind.CREATE_TOPIC,
           correlation,
-          new Fault.Reject(ErrorCode.TOPIC_EXISTS.toInfo("there is " + request.getName()), 0));
+          new Fault.Reject(
+              Errors.info(ErrorCode.TOPIC_EXISTS, "there is " + request.getName()), 0));
       return;
     }
     cluster.createTopic(request.getName(), Math.max(1, request.getSettings().getPartitions()));
@@ -270,7 +272,7 @@ final class FakeRequests {
       FakePartition p = cluster.find(batch.getTopicId(), batch.getPartition());
       ProduceResult result;
       if (p == null) {
-        result = FakePartition.error(ErrorCode.UNKNOWN_TOPIC.toInfo("no such topic id"));
+        result = FakePartition.error(Errors.info(ErrorCode.UNKNOWN_TOPIC, "no such topic id"));
       } else if (p.leader != broker.id) {
         result = FakePartition.error(cluster.notLeader(p));
       } else {
@@ -292,7 +294,7 @@ final class FakeRequests {
               .setPartition(requested.getPartition())
               .setTimestamp(-1);
       if (p == null) {
-        result.setError(ErrorCode.UNKNOWN_TOPIC.toInfo(""));
+        result.setError(Errors.info(ErrorCode.UNKNOWN_TOPIC, ""));
       } else if (p.leader != broker.id) {
         result.setError(cluster.notLeader(p));
       } else {

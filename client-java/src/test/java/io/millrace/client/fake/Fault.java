@@ -1,6 +1,7 @@
 package io.millrace.client.fake;
 
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 
 /** What a broker does with one request instead of answering it. */
@@ -30,10 +31,10 @@ public sealed interface Fault {
   Fault NONE = new None();
 
   static Fault reject(ErrorCode code) {
-    return new Reject(code.toInfo("scripted"), 0);
+    return new Reject(Errors.info(code, "scripted"), 0);
   }
 
   static Fault rejectEach(ErrorCode code) {
-    return new RejectEach(code.toInfo("scripted"), 0);
+    return new RejectEach(Errors.info(code, "scripted"), 0);
   }
 }

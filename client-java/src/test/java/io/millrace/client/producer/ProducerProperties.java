@@ -12,6 +12,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -152,12 +153,12 @@ class ProducerProperties {
         case DROP_BEFORE -> new Fault.Drop(false);
         case DROP_AFTER -> new Fault.Drop(true);
         case NOT_LEADER -> Fault.rejectEach(ErrorCode.NOT_LEADER);
-        case THROTTLED -> new Fault.RejectEach(ErrorCode.THROTTLED.toInfo(""), n % 20);
+        case THROTTLED -> new Fault.RejectEach(Errors.info(ErrorCode.THROTTLED, ""), n % 20);
         case LATE -> new Fault.Delay(20 + n * 7 % (MOST_DELAY_MILLIS - 20), true);
         case LATE_ANSWER -> new Fault.Delay(20 + n * 7 % (MOST_DELAY_MILLIS - 20), false);
         case SILENT_AFTER -> new Fault.Silence(true);
         case OUTCOME_UNKNOWN_STORED ->
-            new Fault.ApplyThenFail(ErrorCode.OUTCOME_UNKNOWN.toInfo(""));
+            new Fault.ApplyThenFail(Errors.info(ErrorCode.OUTCOME_UNKNOWN, ""));
         case OUTCOME_UNKNOWN_NOT_STORED -> Fault.rejectEach(ErrorCode.OUTCOME_UNKNOWN);
         default -> Fault.NONE;
       };

@@ -82,7 +82,8 @@ public final class Frames {
   /** As above, for a kind that this version may not know. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc, int kindCode, int correlation, ErrorCode code, String text) {
-    ResponseContext context = ResponseContext.newBuilder().setError(code.toInfo(text)).build();
+    ResponseContext context =
+        ResponseContext.newBuilder().setError(Errors.info(code, text)).build();
     return errorResponse(alloc, kindCode, correlation, context);
   }
 

@@ -176,7 +176,7 @@ public final class GroupCommand {
             member.getInstance().isEmpty() ? null : member.getInstance(),
             member.getClientId(),
             member.getHost(),
-            member.getSilentMillis(),
+            member.getHeartbeatAgeMillis(),
             names(member.getAssignedList()),
             names(member.getPendingList()));
       }
@@ -233,8 +233,8 @@ public final class GroupCommand {
             each.getPartition(),
             any ? each.getOffset() : null,
             above,
-            each.getLogStart(),
-            each.getCommittedEnd(),
+            each.getLogStartOffset(),
+            each.getHighWatermark(),
             any ? each.getLagRecords() : null,
             any ? each.getLagMillis() : null,
             each.getRecordsLost(),

@@ -185,7 +185,7 @@ final class WhyCommand implements Callable<Integer> {
     TopicPartition partition = new TopicPartition(each.getTopic(), each.getPartition());
     try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(1))) {
       reader.assign(List.of(partition));
-      reader.seek(partition, Math.max(each.getOffset(), each.getLogStart()));
+      reader.seek(partition, Math.max(each.getOffset(), each.getLogStartOffset()));
       List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
       byte[] key = records.isEmpty() ? null : records.get(0).key();
       return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";

@@ -176,7 +176,7 @@ final class ClusterView {
 
   private List<Integer> peersThatCannotReach(int broker) {
     return statuses.keySet().stream()
-        .filter(peer -> statuses.get(peer).getUnreachedPeersList().contains(broker))
+        .filter(peer -> statuses.get(peer).getUnreachablePeersList().contains(broker))
         .toList();
   }
 

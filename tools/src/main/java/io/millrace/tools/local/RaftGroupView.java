@@ -1,9 +1,9 @@
 package io.millrace.tools.local;
 
-import io.millrace.protocol.message.RefillStatus;
+import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaInfo;
-import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.util.ArrayList;
@@ -37,7 +37,7 @@ final class RaftGroupView {
     assignment.addAll(assigned);
     // The cluster stops waiting for a missing initial voter once an operator has demoted it.
     assignment.removeIf(
-        info -> neverJoined(info) && info.getPlace() == ReplicaPlace.REPLICA_LEARNER);
+        info -> neverJoined(info) && info.getPlace() == ReplicaMembership.REPLICA_LEARNER);
   }
 
   void add(int broker, ReplicaStatus replica) {
@@ -93,7 +93,7 @@ final class RaftGroupView {
       return null;
     }
     ToLongFunction<ReplicaStatus> end =
-        isMetadata() ? ReplicaStatus::getLastIndex : ReplicaStatus::getLogEnd;
+        isMetadata() ? ReplicaStatus::getLastIndex : ReplicaStatus::getLogEndOffset;
     // A follower can appear to be ahead, because the brokers respond at different moments.
     return Math.max(0, end.applyAsLong(replicas.get(leaderId)) - end.applyAsLong(replica));
   }
@@ -131,12 +131,12 @@ final class RaftGroupView {
   /** Returns whether the leader's Raft configuration differs from the assignment. */
   private boolean isReconfiguring(ReplicaStatus leader) {
     return !leader.getChange().isEmpty()
-        || !memberNames(ReplicaPlace.REPLICA_LEAVING).isEmpty()
-        || !memberNames(ReplicaPlace.REPLICA_VOTER).equals(Set.copyOf(leader.getMembersList()))
-        || !memberNames(ReplicaPlace.REPLICA_LEARNER).equals(Set.copyOf(leader.getLearnersList()));
+        || !memberNames(ReplicaMembership.REPLICA_LEAVING).isEmpty()
+        || !memberNames(ReplicaMembership.REPLICA_VOTER).equals(Set.copyOf(leader.getMembersList()))
+        || !memberNames(ReplicaMembership.REPLICA_LEARNER).equals(Set.copyOf(leader.getLearnersList()));
   }
 
-  private Set<String> memberNames(ReplicaPlace place) {
+  private Set<String> memberNames(ReplicaMembership place) {
     return assignment.stream()
         .filter(info -> info.getPlace() == place)
         .map(
@@ -159,7 +159,7 @@ final class RaftGroupView {
   private String replicaProblem(ReplicaStatus replica, ReplicaStatus leader, long committedIndex) {
     String reason = replica.getReason().isEmpty() ? "" : " (" + replica.getReason() + ")";
     if (replica.getHealth() != ReplicaHealth.HEALTH_OK) {
-      String resync = replica.hasRefill() ? ", resync: " + describe(replica.getRefill()) : "";
+      String resync = replica.hasResync() ? ", resync: " + describe(replica.getResync()) : "";
       return replica.getHealth().name().replace("HEALTH_", "") + reason + resync;
     }
     if (replica.getRole() == ReplicaRole.ROLE_ERROR) {
@@ -176,7 +176,7 @@ final class RaftGroupView {
     return replica.getLastIndex() >= committedIndex && knowsVoters ? null : "is catching up";
   }
 
-  private static String describe(RefillStatus resync) {
+  private static String describe(ResyncStatus resync) {
     if (resync.getFromBroker() == 0 || resync.getTargetIndex() == 0) {
       return resync.getStep();
     }

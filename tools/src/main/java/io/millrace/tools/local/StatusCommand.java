@@ -162,8 +162,8 @@ final class StatusCommand implements Callable<Integer> {
           group.leaderId(),
           group.term(),
           group.brokers(),
-          offsets.map(ReplicaStatus::getLogEnd).orElse(null),
-          offsets.map(ReplicaStatus::getCommittedEnd).orElse(null),
+          offsets.map(ReplicaStatus::getLogEndOffset).orElse(null),
+          offsets.map(ReplicaStatus::getHighWatermark).orElse(null),
           group.lags(),
           problems.isEmpty() ? "ok" : String.join("; ", problems));
     }

@@ -221,7 +221,7 @@ final class PartitionSalvageCommand implements Callable<Integer> {
         rows.add(
             replica.broker(),
             "waiting",
-            plan.getDamagedList().stream().map(PartitionSalvageCommand::text).toList(),
+            plan.getCorruptList().stream().map(PartitionSalvageCommand::text).toList(),
             plan.getKeptNextOffset(),
             plan.getKnownNextOffset(),
             plan.getStep());

@@ -7,7 +7,7 @@ import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.ReplicaInfo;
-import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.Calls;
@@ -37,14 +37,14 @@ final class Reassignments {
     List<Partition> changing = new ArrayList<>();
     for (TopicInfo topic : metadata.getTopicsList()) {
       for (PartitionInfo partition : topic.getPartitionsList()) {
-        List<Integer> leaving = brokers(partition, ReplicaPlace.REPLICA_LEAVING);
+        List<Integer> leaving = brokers(partition, ReplicaMembership.REPLICA_LEAVING);
         if (!leaving.isEmpty()) {
           changing.add(
               new Partition(
                   topic.getName(),
                   partition.getPartition(),
                   partition.getLeader(),
-                  brokers(partition, ReplicaPlace.REPLICA_VOTER),
+                  brokers(partition, ReplicaMembership.REPLICA_VOTER),
                   leaving));
         }
       }
@@ -58,11 +58,11 @@ final class Reassignments {
         .filter(each -> each.getName().equals(topic))
         .flatMap(each -> each.getPartitionsList().stream())
         .filter(each -> each.getPartition() == partition)
-        .flatMap(each -> brokers(each, ReplicaPlace.REPLICA_VOTER).stream())
+        .flatMap(each -> brokers(each, ReplicaMembership.REPLICA_VOTER).stream())
         .toList();
   }
 
-  private static List<Integer> brokers(PartitionInfo partition, ReplicaPlace place) {
+  private static List<Integer> brokers(PartitionInfo partition, ReplicaMembership place) {
     return partition.getReplicasList().stream()
         .filter(replica -> replica.getPlace() == place)
         .map(ReplicaInfo::getBroker)

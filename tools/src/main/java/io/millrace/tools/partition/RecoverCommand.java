@@ -7,7 +7,7 @@ import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerInfo;
-import io.millrace.protocol.message.HeldReplica;
+import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.RecoverGroupRequest;
@@ -241,16 +241,16 @@ final class RecoverCommand implements Callable<Integer> {
                 "chosen"));
     reports.forEach(
         (group, response) -> {
-          for (HeldReplica held : response.getHeldList()) {
-            boolean reachable = held.getAnswers();
+          for (SurvivingReplica held : response.getHeldList()) {
+            boolean reachable = held.getReachable();
             rows.add(
                 group,
                 held.getBroker(),
                 reachable,
                 reachable ? held.getLastTerm() : null,
                 reachable ? held.getLastIndex() : null,
-                reachable ? held.getLogStart() : null,
-                reachable ? held.getLogEnd() : null,
+                reachable ? held.getLogStartOffset() : null,
+                reachable ? held.getLogEndOffset() : null,
                 held.getBroker() == response.getChosen());
           }
         });

@@ -181,8 +181,8 @@ final class SizesCommand implements Callable<Integer> {
           leads(each),
           status.getSegments(),
           status.getBytes(),
-          status.getLogStart(),
-          status.getLogEnd(),
+          status.getLogStartOffset(),
+          status.getLogEndOffset(),
           directory.apply(each));
     }
     return rows;

@@ -150,11 +150,11 @@ record DeliveryStatus(
 
   private static String committedDetail(Query query, OffsetFetchResult offsets) {
     long offset = query.location().offset();
-    if (offset < offsets.getLogStart()) {
+    if (offset < offsets.getLogStartOffset()) {
       return "below the committed offset "
           + offsets.getOffset()
           + "; the log begins at "
-          + offsets.getLogStart()
+          + offsets.getLogStartOffset()
           + " by now, and whether the group processed it or was overtaken by retention is not kept";
     }
     OffsetRange range = offset < offsets.getOffset() ? null : rangeOf(offsets, offset);
@@ -174,7 +174,7 @@ record DeliveryStatus(
       Query query, OffsetFetchResult offsets, GroupMemberInfo holder) {
     long offset = query.location().offset();
     String group = offsets.getGroup();
-    if (offset < offsets.getLogStart()) {
+    if (offset < offsets.getLogStartOffset()) {
       return new DeliveryStatus(
           group,
           State.REMOVED,
@@ -182,7 +182,7 @@ record DeliveryStatus(
           0,
           null,
           "below the log start "
-              + offsets.getLogStart()
+              + offsets.getLogStartOffset()
               + " and not processed: lost to this group, as "
               + Formats.count(offsets.getRecordsLost(), "record")
               + " here in all");
@@ -207,8 +207,8 @@ record DeliveryStatus(
                       + " under claim "
                       + offsets.getFenceEpoch();
         });
-    if (holder != null && holder.getSilentMillis() >= 0) {
-      detail.add("last heard of " + Formats.millis(holder.getSilentMillis()) + " ago");
+    if (holder != null && holder.getHeartbeatAgeMillis() >= 0) {
+      detail.add("last heard of " + Formats.millis(holder.getHeartbeatAgeMillis()) + " ago");
     }
     addNotes(query, offsets, holder, detail);
     boolean retry = query.ownDueMillis() > 0;

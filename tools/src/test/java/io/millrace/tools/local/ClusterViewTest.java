@@ -8,7 +8,7 @@ import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.ReplicaHealth;
-import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Output;
@@ -55,8 +55,8 @@ class ClusterViewTest {
               .setLeader(2)
               .setLastIndex(9)
               .setAppliedIndex(9)
-              .setLogEnd(90)
-              .setCommittedEnd(85);
+              .setLogEndOffset(90)
+              .setHighWatermark(85);
       statuses.put(
           id,
           BrokerStatusResponse.newBuilder()
@@ -125,7 +125,7 @@ class ClusterViewTest {
     assertThat(view().problems()).containsExactly("orders-0: broker 3 is catching up");
 
     replica(3).setMembers(2, "b3:0:1");
-    assignment.addReplicasBuilder().setBroker(3).setPlace(ReplicaPlace.REPLICA_LEAVING);
+    assignment.addReplicasBuilder().setBroker(3).setPlace(ReplicaMembership.REPLICA_LEAVING);
     assertThat(view().problems()).containsExactly("orders-0: membership change in progress");
 
     assignment.removeReplicas(3);
@@ -148,7 +148,7 @@ class ClusterViewTest {
     }
     assertThat(view().problems()).containsExactly("(metadata): membership change in progress");
 
-    metadata.getMetadataReplicasBuilder(2).setPlace(ReplicaPlace.REPLICA_LEARNER);
+    metadata.getMetadataReplicasBuilder(2).setPlace(ReplicaMembership.REPLICA_LEARNER);
     assertThat(view().problems()).isEmpty();
   }
 
@@ -161,7 +161,7 @@ class ClusterViewTest {
 
   @Test
   void followerUnderLoadIsInSyncOnceItReachesTheBaseline() {
-    replica(1).setLastIndex(7).setLogEnd(70);
+    replica(1).setLastIndex(7).setLogEndOffset(70);
     assertThat(table(false)).contains("orders 0 2 4 1,2,3 90 85 20,0,0 broker 1 is catching up");
 
     baseline = view();
@@ -182,7 +182,7 @@ class ClusterViewTest {
     "ROLE_CANDIDATE,6,0"
   })
   void reportsReplicaWithAnotherTermOrLeader(ReplicaRole role, long term, int leader) {
-    replica(1).setRole(role).setTerm(term).setLeader(leader).setLogEnd(100);
+    replica(1).setRole(role).setTerm(term).setLeader(leader).setLogEndOffset(100);
 
     assertThat(view().problems()).containsExactly("orders-0: broker 1 does not follow the leader");
     assertThat(view().groups().get(1).lags()).containsOnly(0L);
@@ -223,20 +223,20 @@ class ClusterViewTest {
 
   @Test
   void blamesOnlyTheIsolatedBroker() {
-    statuses.get(1).addUnreachedPeers(3);
+    statuses.get(1).addUnreachablePeers(3);
     assertThat(view().problems()).containsExactly("broker 3: unreachable from broker 1");
 
-    statuses.get(3).addUnreachedPeers(1);
+    statuses.get(3).addUnreachablePeers(1);
     assertThat(view().problems())
         .containsExactly(
             "broker 1: unreachable from broker 3", "broker 3: unreachable from broker 1");
 
-    statuses.get(2).addUnreachedPeers(3);
-    statuses.get(3).addUnreachedPeers(2);
+    statuses.get(2).addUnreachablePeers(3);
+    statuses.get(3).addUnreachablePeers(2);
     assertThat(view().problems()).containsExactly("broker 3: unreachable from brokers 1 and 2");
 
-    statuses.get(1).addUnreachedPeers(2);
-    statuses.get(2).addUnreachedPeers(1);
+    statuses.get(1).addUnreachablePeers(2);
+    statuses.get(2).addUnreachablePeers(1);
     assertThat(view().problems()).hasSize(3);
   }
 

@@ -136,7 +136,7 @@ class LiveLogIT {
   private static long recordsOf(EmbeddedCluster cluster, int id) {
     return cluster.broker(id).replicaStatus().stream()
         .filter(replica -> replica.getTopic().equals(TOPIC))
-        .mapToLong(ReplicaStatus::getLogEnd)
+        .mapToLong(ReplicaStatus::getLogEndOffset)
         .sum();
   }
 

@@ -121,7 +121,7 @@ class PartitionSalvageIT {
   private String step(int broker) {
     return cluster.broker(broker).replicaStatus().stream()
         .filter(each -> each.getTopic().equals("t"))
-        .map(each -> each.getRefill().getStep())
+        .map(each -> each.getResync().getStep())
         .findFirst()
         .orElse("");
   }

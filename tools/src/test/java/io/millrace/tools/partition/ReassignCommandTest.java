@@ -8,7 +8,7 @@ import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReplicaInfo;
-import io.millrace.protocol.message.ReplicaPlace;
+import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.CommandException;
 import java.util.Arrays;
@@ -26,7 +26,7 @@ class ReassignCommandTest {
           PartitionInfo.newBuilder().setPartition(topic.getPartitionsCount());
       for (int broker : brokers) {
         partition.addReplicas(
-            ReplicaInfo.newBuilder().setBroker(broker).setPlace(ReplicaPlace.REPLICA_VOTER));
+            ReplicaInfo.newBuilder().setBroker(broker).setPlace(ReplicaMembership.REPLICA_VOTER));
       }
       topic.addPartitions(partition);
     }

@@ -21,8 +21,8 @@ class SizesCommandTest {
             .setRole(role)
             .setBytes(bytes)
             .setSegments(2)
-            .setLogStart(5)
-            .setLogEnd(70)
+            .setLogStartOffset(5)
+            .setLogEndOffset(70)
             .addSegmentList(
                 SegmentStatus.newBuilder()
                     .setBaseOffset(5)

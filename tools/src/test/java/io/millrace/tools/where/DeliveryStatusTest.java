@@ -27,8 +27,8 @@ class DeliveryStatusTest {
         .setCommitted(true)
         .setOffset(10)
         .addProcessed(OffsetRange.newBuilder().setFirst(15).setEnd(17))
-        .setLogStart(5)
-        .setCommittedEnd(40)
+        .setLogStartOffset(5)
+        .setHighWatermark(40)
         .setFenceEpoch(8)
         .setHolder("m1")
         .setSentEnd(20);
@@ -121,7 +121,7 @@ class DeliveryStatusTest {
 
   @Test
   void belowTheLogStartItIsRemovedUnlessItWasProcessed() {
-    OffsetFetchResult.Builder offsets = offsets().setLogStart(30).setRecordsLost(18);
+    OffsetFetchResult.Builder offsets = offsets().setLogStartOffset(30).setRecordsLost(18);
     DeliveryStatus lost = of(25, offsets);
     assertThat(lost.state()).isEqualTo(State.REMOVED);
     assertThat(lost.detail()).contains("log start 30", "lost to this group", "18 records");
@@ -183,7 +183,7 @@ class DeliveryStatusTest {
     GroupMemberInfo holder =
         GroupMemberInfo.newBuilder()
             .setMember("m1")
-            .setSilentMillis(120)
+            .setHeartbeatAgeMillis(120)
             .addNotes(note(18, "k", "handling"))
             .addNotes(note(12, "k", "key paused"))
             .addNotes(note(13, "other", "key paused"))

@@ -1,10 +1,10 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.group.message.GroupStateImage;
-import io.millrace.broker.group.message.GroupTopicImage;
-import io.millrace.broker.group.message.MemberImage;
-import io.millrace.broker.group.message.SubscriptionImage;
-import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.group.GroupStateImage;
+import io.millrace.broker.cluster.metadata.group.GroupTopicImage;
+import io.millrace.broker.cluster.metadata.group.MemberImage;
+import io.millrace.broker.cluster.metadata.group.SubscriptionImage;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;

@@ -1,8 +1,8 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.metadata.MetadataState.Step;
-import io.millrace.broker.group.message.RemoveGroup;
-import io.millrace.broker.group.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.group.RemoveGroup;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 import io.millrace.common.ErrorCode;
 
 /** What commands about consumer groups do to a {@link MetadataState}. */

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.group.message.MemberImage;
-import io.millrace.broker.group.message.OwnedTopicImage;
+import io.millrace.broker.cluster.metadata.group.MemberImage;
+import io.millrace.broker.cluster.metadata.group.OwnedTopicImage;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

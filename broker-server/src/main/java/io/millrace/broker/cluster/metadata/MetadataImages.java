@@ -9,8 +9,8 @@ import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionImage;
 import io.millrace.broker.cluster.message.RemainingReplica;
 import io.millrace.broker.cluster.message.ReplicaImage;
+import io.millrace.broker.cluster.message.ReplicaMembership;
 import io.millrace.broker.cluster.message.ReplicaName;
-import io.millrace.broker.cluster.message.ReplicaPlace;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import java.util.List;
@@ -175,9 +175,9 @@ final class MetadataImages {
         .setStarted(replica.started())
         .setPlace(
             switch (replica.role()) {
-              case VOTER -> ReplicaPlace.PLACE_VOTER;
-              case LEAVING -> ReplicaPlace.PLACE_LEAVING;
-              case LEARNER -> ReplicaPlace.PLACE_LEARNER;
+              case VOTER -> ReplicaMembership.PLACE_VOTER;
+              case LEAVING -> ReplicaMembership.PLACE_LEAVING;
+              case LEARNER -> ReplicaMembership.PLACE_LEARNER;
             })
         .build();
   }

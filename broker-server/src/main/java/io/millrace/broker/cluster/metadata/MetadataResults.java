@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 
 /** Builds and reads {@link MetadataResult}s. */
@@ -35,6 +36,6 @@ public final class MetadataResults {
   }
 
   public static ErrorInfo errorInfo(MetadataResult result) {
-    return code(result).toInfo(result.getErrorText());
+    return Errors.info(code(result), result.getErrorText());
   }
 }

@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.group.message.SubscriptionImage;
+import io.millrace.broker.cluster.metadata.group.SubscriptionImage;
 import java.util.List;
 import java.util.stream.Stream;
 

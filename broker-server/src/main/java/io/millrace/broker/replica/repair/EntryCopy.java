@@ -40,7 +40,7 @@ final class EntryCopy {
   private final RepairPeers peers;
   private final DiskSpace diskSpace;
   private final Throttler pacer;
-  private final RefillStatus status;
+  private final ResyncStatus status;
   private long unsyncedBytes;
 
   /**
@@ -52,7 +52,7 @@ final class EntryCopy {
       RepairPeers peers,
       DiskSpace diskSpace,
       Throttler pacer,
-      RefillStatus status) {
+      ResyncStatus status) {
     this.disk = disk;
     this.group = group;
     this.peers = peers;

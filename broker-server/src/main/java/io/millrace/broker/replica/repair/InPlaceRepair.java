@@ -52,7 +52,7 @@ final class InPlaceRepair {
   private final LogSalvage salvage;
   private final RangeRepair rangeRepair;
   private final Throttler pacer;
-  private final RefillStatus status;
+  private final ResyncStatus status;
 
   /** What others may read while the log cannot be opened; written by the refill's thread. */
   private volatile CorruptLog damagedLog;
@@ -67,7 +67,7 @@ final class InPlaceRepair {
       LogSalvage salvage,
       RangeRepair rangeRepair,
       Throttler pacer,
-      RefillStatus status) {
+      ResyncStatus status) {
     this.disk = disk;
     this.votes = votes;
     this.spec = spec;

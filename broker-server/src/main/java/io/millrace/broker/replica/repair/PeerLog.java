@@ -46,7 +46,7 @@ record PeerLog(
         broker,
         response.getPresent(),
         response.getVotes(),
-        response.getWhole(),
+        response.getIntact(),
         response.getTerm(),
         response.getLeads(),
         response.getFirstIndex(),
@@ -56,7 +56,7 @@ record PeerLog(
         EpochTable.of(
             response.getTermsList().stream().mapToLong(TermStart::getTerm).toArray(),
             response.getTermsList().stream().mapToLong(TermStart::getFirstIndex).toArray()),
-        response.getDamagedList().stream()
+        response.getCorruptList().stream()
             .map(
                 range ->
                     new Gap(
@@ -66,7 +66,7 @@ record PeerLog(
                         range.getNextOffset()))
             .toList(),
         response.getJoins(),
-        response.getLogEnd());
+        response.getLogEndOffset());
   }
 
   /**

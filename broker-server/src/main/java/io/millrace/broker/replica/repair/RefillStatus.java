@@ -5,7 +5,7 @@ package io.millrace.broker.replica.repair;
  *
  * <p>Threads: written by the refill's, read by any.
  */
-final class RefillStatus {
+final class ResyncStatus {
 
   private volatile String step = "begins";
   private volatile int fromBroker;

@@ -67,7 +67,7 @@ final class RepairJob {
   private final RangeRepair rangeRepair;
   private final InPlaceRepair inPlaceRepair;
   private final EntryCopy entryCopy;
-  private final RefillStatus status = new RefillStatus();
+  private final ResyncStatus status = new ResyncStatus();
   private final long leaseNanos;
   private final long stoppedNanos = System.nanoTime();
   private final Supplier<Collection<Integer>> holders;

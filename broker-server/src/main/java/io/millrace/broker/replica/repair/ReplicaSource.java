@@ -105,7 +105,7 @@ public final class ReplicaSource {
             .setMembersIndex(source.membersIndex())
             .setMembersTerm(source.membersTerm())
             .setVotes(source.voting())
-            .setWhole(source.intact())
+            .setIntact(source.intact())
             .setTerm(source.term())
             .setLeads(
                 source.leaderTerm() != 0
@@ -116,7 +116,7 @@ public final class ReplicaSource {
             .setFirstIndex(log.firstIndex())
             .setFirstOffset(log.logStartOffset())
             .setLastIndex(lastIndex)
-            .setLogEnd(log.logEndOffset())
+            .setLogEndOffset(log.logEndOffset())
             .setLastTerm(lastTerm);
     for (int i = 0; i < terms.size(); i++) {
       state.addTerms(
@@ -124,7 +124,7 @@ public final class ReplicaSource {
     }
     if (log instanceof CorruptLog corrupt) {
       for (SegmentRepair.Gap gap : corrupt.gaps()) {
-        state.addDamaged(
+        state.addCorrupt(
             EntryRange.newBuilder()
                 .setFirstIndex(gap.firstIndex())
                 .setNextIndex(gap.nextIndex())

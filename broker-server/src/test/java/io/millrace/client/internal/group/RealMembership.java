@@ -7,7 +7,7 @@ import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import java.util.List;
 
 /** Exposes the client's membership state machine to the broker's group model tests. */
@@ -31,8 +31,8 @@ public final class RealMembership {
         .rejected()
         .forEach(
             each ->
-                request.addRefused(
-                    RefusedClaim.newBuilder()
+                request.addRejected(
+                    RejectedClaim.newBuilder()
                         .setTopicId(each.id().topicId())
                         .setPartition(each.id().partition())
                         .setFenceEpoch(each.fenceEpoch())));

@@ -179,7 +179,7 @@ public final class AdminImpl implements Admin {
             List.of(partition),
             context.newDeadline(),
             (target, topicId) -> entry.setTopicId(topicId).setBefore(before).build());
-    return deliver(results.get(partition).thenApply(result -> result.getLogStart()));
+    return deliver(results.get(partition).thenApply(result -> result.getLogStartOffset()));
   }
 
   @Override

@@ -107,7 +107,7 @@ public final class Conversions {
     return new ClusterDescription(
         response.getClusterId(),
         response.getMetadataLeader(),
-        response.getAnsweringBroker(),
+        response.getRespondingBroker(),
         response.getContext().getMetadataIndex(),
         response.getBrokersList().stream().map(Conversions::broker).toList());
   }
@@ -129,7 +129,7 @@ public final class Conversions {
     return switch (phase) {
       case PHASE_EMPTY -> GroupAdmin.State.EMPTY;
       case PHASE_STABLE -> GroupAdmin.State.STABLE;
-      case PHASE_HANDING_OVER -> GroupAdmin.State.REBALANCING;
+      case PHASE_REBALANCING -> GroupAdmin.State.REBALANCING;
       case PHASE_UNKNOWN, UNRECOGNIZED -> GroupAdmin.State.UNKNOWN;
     };
   }
@@ -162,7 +162,7 @@ public final class Conversions {
         partitions.put(
             partition,
             new GroupAdmin.PartitionLag(
-                committed(result), result.getCommittedEnd(), result.getLagRecords(), lagTime));
+                committed(result), result.getHighWatermark(), result.getLagRecords(), lagTime));
       }
     }
     GroupDescribeResponse membership =

@@ -13,6 +13,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
@@ -207,13 +208,13 @@ final class FetchResponseHandler {
     TopicPartition tp = cursor.partition;
     switch (code) {
       case OFFSET_OUT_OF_RANGE -> {
-        if (cursor.fetchOffset < result.getLogStart()) {
+        if (cursor.fetchOffset < result.getLogStartOffset()) {
           lost(cursor, result);
         } else {
           state.fail(
               cursor,
               new OffsetOutOfRangeException(
-                  tp, cursor.fetchOffset, result.getLogStart(), result.getCommittedEnd()));
+                  tp, cursor.fetchOffset, result.getLogStartOffset(), result.getHighWatermark()));
         }
         return false;
       }
@@ -226,7 +227,7 @@ final class FetchResponseHandler {
       }
       default -> {
         if (isHopeless(code)) {
-          state.fail(cursor, MillraceException.of(error));
+          state.fail(cursor, Errors.exception(error));
           return false;
         }
         // Everything else may get better: another leader, a broker that catches up, a repair.
@@ -255,7 +256,7 @@ final class FetchResponseHandler {
       return;
     }
     // The count ends there: if the log starts even later by now, the next fetch says how much.
-    long start = result.getLogStart();
+    long start = result.getLogStartOffset();
     if (count == 0) {
       // A member of the group had processed them all.
       cursor.skipTo(start);

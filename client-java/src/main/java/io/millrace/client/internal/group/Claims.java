@@ -156,9 +156,9 @@ final class Claims {
         lost,
         owned.partition,
         core.config.group(),
-        result.getLogStart());
+        result.getLogStartOffset());
     core.counters.lostBeforeClaim.add(lost);
-    owned.progress.skipTo(result.getLogStart());
+    owned.progress.skipTo(result.getLogStartOffset());
     core.tellListener(l -> l.onRecordsLost(owned.partition, lost));
   }
 

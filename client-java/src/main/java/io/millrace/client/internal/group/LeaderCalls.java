@@ -16,6 +16,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.RequestContext;
 import io.netty.buffer.ByteBuf;
@@ -56,7 +57,7 @@ final class LeaderCalls<I extends LeaderCalls.Item> {
   private static final int MOST_DOUBLINGS = 10;
 
   private static final ErrorInfo NO_ANSWER =
-      ErrorCode.NOT_READY.toInfo("answered without this partition");
+      Errors.info(ErrorCode.NOT_READY, "answered without this partition");
 
   /** Asked of one partition. */
   abstract static class Item {
@@ -304,7 +305,7 @@ final class LeaderCalls<I extends LeaderCalls.Item> {
         taken.run();
       } else if (isFinal(code)) {
         finish(item);
-        item.refused(MillraceException.of(error), fenceEpoch);
+        item.refused(Errors.exception(error), fenceEpoch);
       } else {
         if (error.hasLeader()) {
           metadata.leaderHint(

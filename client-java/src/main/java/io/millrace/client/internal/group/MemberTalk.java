@@ -15,7 +15,7 @@ import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
-import io.millrace.protocol.message.RefusedClaim;
+import io.millrace.protocol.message.RejectedClaim;
 import io.netty.buffer.ByteBuf;
 import java.util.ArrayList;
 import java.util.List;
@@ -76,8 +76,8 @@ final class MemberTalk implements Heartbeats.Member {
       what.rejected()
           .forEach(
               r ->
-                  request.addRefused(
-                      RefusedClaim.newBuilder()
+                  request.addRejected(
+                      RejectedClaim.newBuilder()
                           .setTopicId(r.id().topicId())
                           .setPartition(r.id().partition())
                           .setFenceEpoch(r.fenceEpoch())));

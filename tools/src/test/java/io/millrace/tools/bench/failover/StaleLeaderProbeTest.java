@@ -1,5 +1,6 @@
 package io.millrace.tools.bench.failover;
 
+import io.millrace.protocol.frame.Errors;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -140,13 +141,13 @@ class StaleLeaderProbeTest {
     answer(
         ApiKind.PRODUCE,
         requests.get(0).correlation(),
-        result(ProduceResult.newBuilder().setError(ErrorCode.NOT_LEADER.toInfo("moved"))));
+        result(ProduceResult.newBuilder().setError(Errors.info(ErrorCode.NOT_LEADER, "moved"))));
     answer(
         ApiKind.PRODUCE,
         requests.get(1).correlation(),
         ProduceResponse.newBuilder()
             .setContext(
-                ResponseContext.newBuilder().setError(ErrorCode.REQUEST_TIMEOUT.toInfo("late")))
+                ResponseContext.newBuilder().setError(Errors.info(ErrorCode.REQUEST_TIMEOUT, "late")))
             .build());
 
     await().until(() -> probe.responses().size() == 3);
