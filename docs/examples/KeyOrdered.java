@@ -1,79 +1,59 @@
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.Consumer;
-import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.TypedHandler;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.serialization.Serde;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.atomic.AtomicInteger;
 
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.ConcurrentHashMap;
+import io.millrace.client.consumer.ConsumerConfig;
+import java.util.concurrent.CountDownLatch;
+import java.util.Map;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.admin.TopicSpec;
 /**
- * Many workers, each customer's orders in their order: 3 partitions, 32 workers, 1,000 orders of
- * 100 customers, each of which takes 20 ms. One after the other that would be 20 seconds.
+ * Processes each customer's orders in sequence, with 32 workers on 3 partitions. The 1,000 orders
+ * take 20 ms each, so a single thread would need 20 seconds.
  */
 public class KeyOrdered {
 
-  private static final String TOPIC = "key-ordered-orders";
   private static final int CUSTOMERS = 100;
   private static final int ORDERS = 1_000;
 
   public static void main(String[] args) throws Exception {
+    String topic = "orders-" + System.currentTimeMillis();
     String[] brokers = args.length > 0 ? args : new String[] {"127.0.0.1:19801"};
     try (MillraceClient client = MillraceClient.connect(brokers)) {
-      client.awaitConnected(30_000);
-      makeTopic(client.admin());
-      String run = Long.toString(System.currentTimeMillis());
-      send(client, run);
+      client.admin().createTopic(TopicSpec.of(topic, 3, 3)).get();
+      try (Producer<String, String> producer = client.producer(Serdes.string(), Serdes.string())) {
+        for (int i = 0; i < ORDERS; i++) {
+          producer.send(ProducerRecord.of(topic, "customer-" + i % CUSTOMERS, Integer.toString(i)));
+        }
+      }
 
-      Map<String, Integer> last = new ConcurrentHashMap<>();
+      Map<String, Integer> lastOrder = new ConcurrentHashMap<>();
       AtomicInteger outOfOrder = new AtomicInteger();
-      CountDownLatch handled = new CountDownLatch(ORDERS);
+      CountDownLatch remaining = new CountDownLatch(ORDERS);
+      RecordHandler<String, String> handler =
+          record -> {
+            int order = Integer.parseInt(record.value());
+            Integer previous = lastOrder.put(record.key(), order);
+            if (previous != null && previous > order) {
+              outOfOrder.incrementAndGet();
+            }
+            Thread.sleep(20);
+            remaining.countDown();
+          };
+
       long start = System.nanoTime();
-      Consumer consumer =
-          client.consumer(
-              ConsumerConfig.of("key-ordered-" + run, TOPIC).withWorkers(32),
-              TypedHandler.of(
-                  Serde.string(),
-                  Serde.string(),
-                  (customer, order, record) -> {
-                    if (!order.startsWith(run)) {
-                      return; // of an earlier run of this program
-                    }
-                    int number = Integer.parseInt(order.substring(order.indexOf(' ') + 1));
-                    Integer before = last.put(customer, number);
-                    if (before != null && before > number) {
-                      outOfOrder.incrementAndGet();
-                    }
-                    Thread.sleep(20);
-                    handled.countDown();
-                  }));
-      handled.await();
-      System.out.printf(
-          "%d orders handled in %.1f s, %d out of order%n",
-          ORDERS, (System.nanoTime() - start) / 1e9, outOfOrder.get());
-      System.out.println(consumer.health());
-      consumer.close();
-    }
-  }
-
-  private static void makeTopic(Admin admin) throws Exception {
-    if (!admin.listTopics().get().contains(TOPIC)) {
-      admin.createTopic(TopicSpec.of(TOPIC, 3, 3)).get();
-    }
-  }
-
-  private static void send(MillraceClient client, String run) {
-    try (Producer producer = client.producer(new ProducerConfig())) {
-      for (int i = 0; i < ORDERS; i++) {
-        producer.send(
-            ProducerRecord.of(
-                TOPIC, Serde.string(), "customer-" + i % CUSTOMERS, Serde.string(), run + " " + i));
+      ConsumerConfig config = ConsumerConfig.builder("key-ordered", topic).workers(32).build();
+      try (Subscription subscription =
+          client.subscribe(config, Serdes.string(), Serdes.string(), handler)) {
+        remaining.await();
+        System.out.printf(
+            "%d orders handled in %.1f s, %d out of order%n",
+            ORDERS, (System.nanoTime() - start) / 1e9, outOfOrder.get());
+        System.out.println(subscription.health());
       }
     }
   }

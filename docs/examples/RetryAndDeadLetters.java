@@ -1,88 +1,72 @@
-import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import java.util.concurrent.CountDownLatch;
+import java.time.Duration;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.errors.RetryableFailureException;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.producer.StandardHeaders;
 import java.util.List;
-import java.util.concurrent.CountDownLatch;
-
+import io.millrace.client.MillraceClient;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.admin.TopicSpec;
 /**
- * A payment that fails for a while and then succeeds from a retry topic, and one that can never
- * succeed and becomes a dead letter with its history.
+ * Processes three payments. One succeeds immediately, one succeeds after a delay in a retry topic,
+ * and one can never succeed and becomes a dead letter.
  */
 public class RetryAndDeadLetters {
 
+  private static final String GROUP = "ledger";
+  private static final Serde<String> TEXT = Serdes.string();
+  private static final CountDownLatch PAID = new CountDownLatch(2);
+
   public static void main(String[] args) throws Exception {
     String topic = "payments-" + System.currentTimeMillis();
-    String group = "ledger";
+    String deadLetters = ConsumerConfig.deadLetterTopic(topic, GROUP);
     String[] brokers = args.length > 0 ? args : new String[] {"127.0.0.1:19801"};
     try (MillraceClient client = MillraceClient.connect(brokers)) {
-      client.awaitConnected(30_000);
       client.admin().createTopic(TopicSpec.of(topic, 3, 3)).get();
-      try (Producer producer = client.producer(new ProducerConfig())) {
+      try (Producer<String, String> producer = client.producer(TEXT, TEXT)) {
         for (String payment : List.of("fine", "bank is down", "no such account")) {
-          producer.send(
-              ProducerRecord.of(topic, payment.getBytes(UTF_8), payment.getBytes(UTF_8))
-                  .withHeaders(StandardHeaders.first("PaymentMade").toHeaders()));
+          producer.send(ProducerRecord.of(topic, payment, payment));
         }
       }
 
-      CountDownLatch paid = new CountDownLatch(2);
       FailurePolicy policy =
-          new FailurePolicy()
-              .withInPlace(new RetryInPlace().withTries(2).withDelays(100, 1_000))
-              .withRetryDelaysMillis(List.of(2_000L, 5_000L));
-      Consumer consumer =
-          client.consumer(
-              ConsumerConfig.of(group, topic).withWorkers(4).withFailurePolicy(policy),
-              record -> {
-                String payment = new String(record.value(), UTF_8);
-                if (payment.equals("no such account")) {
-                  throw new PermanentFailureException("account 4711 does not exist");
-                }
-                if (payment.equals("bank is down") && record.topic().equals(topic)) {
-                  // It is up again when the first retry topic brings the record.
-                  throw new RetryableFailureException("the bank does not answer");
-                }
-                System.out.println("paid: " + payment + ", from " + record.topic());
-                paid.countDown();
-              });
-      paid.await();
-      while (consumer.stats().deadLetters() < 1) {
-        Thread.sleep(100);
+          FailurePolicy.builder().maxAttempts(2).retryTopics(Duration.ofSeconds(2)).build();
+      ConsumerConfig config = ConsumerConfig.builder(GROUP, topic).failurePolicy(policy).build();
+      try (Subscription subscription =
+          client.subscribe(config, TEXT, TEXT, RetryAndDeadLetters::pay)) {
+        PAID.await();
+        System.out.println(subscription.stats());
       }
-      try (Reader reader = client.reader(new ReaderConfig())) {
-        reader.assignAll(ConsumerConfig.deadLetterTopic(topic, group));
-        for (ReceivedRecord dead : reader.poll(5_000)) {
-          FailureHeaders what = FailureHeaders.of(dead);
-          System.out.printf(
-              "dead letter: '%s' of %s/%d/%d, %s after %d call(s): %s%n",
-              new String(dead.value(), UTF_8),
-              what.originTopic(),
-              what.originPartition(),
-              what.originOffset(),
-              what.kind(),
-              what.attempts(),
-              what.reason());
+
+      ConsumerConfig audit = ConsumerConfig.builder("audit", deadLetters).build();
+      try (Consumer<String, String> consumer = client.consumer(audit, TEXT, TEXT)) {
+        for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofSeconds(30))) {
+          FailureHeaders failure = FailureHeaders.of(record);
+          System.out.printf("dead letter: '%s': %s%n", record.value(), failure.reason());
         }
       }
-      System.out.println(consumer.stats());
-      System.out.println(
-          "try it again with: bin/millrace dlq redrive "
-              + ConsumerConfig.deadLetterTopic(topic, group));
-      consumer.close();
+      System.out.println("To retry it: bin/millrace dlq redrive " + deadLetters);
     }
+  }
+
+  private static void pay(ConsumerRecord<String, String> record) {
+    if (record.value().equals("no such account")) {
+      throw new PermanentFailureException("account 4711 does not exist");
+    }
+    // The bank has recovered by the time the record arrives from the retry topic.
+    if (record.value().equals("bank is down") && FailureHeaders.of(record) == null) {
+      throw new RetryableFailureException("the bank is not responding");
+    }
+    System.out.println("paid: " + record.value() + ", from " + record.topic());
+    PAID.countDown();
   }
 }

@@ -1,5 +1,12 @@
 package io.millrace.client;
 
+import io.millrace.client.internal.dispatch.AbstractGroupMember;
+import io.millrace.client.internal.dispatch.FailurePublisher;
+import io.millrace.client.consumer.GroupMember;
+import io.millrace.client.internal.dispatch.HandlerSubscription;
+import io.millrace.client.internal.dispatch.PollingConsumer;
+import io.millrace.client.consumer.Subscription;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -10,7 +17,6 @@ import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.admin.AdminImpl;
 import io.millrace.client.internal.fetch.ReaderImpl;
-import io.millrace.client.internal.group.ConsumerImpl;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
@@ -52,7 +58,7 @@ public final class MillraceClient implements AutoCloseable {
   private final Admin admin;
   private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
   private final Set<ReaderImpl> readers = ConcurrentHashMap.newKeySet();
-  private final Set<ConsumerImpl> consumers = ConcurrentHashMap.newKeySet();
+  private final Set<GroupMember> consumers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
   private final AtomicBoolean closeBegun = new AtomicBoolean();
   private final CountDownLatch closeDone = new CountDownLatch(1);
@@ -161,33 +167,30 @@ public final class MillraceClient implements AutoCloseable {
     return reader;
   }
 
-  /** A member of a group that is polled. */
-  public Consumer consumer(ConsumerConfig config) {
-    return newConsumer(config, null);
-  }
+  /** Joins a consumer group and returns a consumer of byte arrays to poll. */
+public Consumer<byte[], byte[]> consumer(ConsumerConfig config) { return consumer(config, Serdes.bytes(), Serdes.bytes()); }
 
-  /** A member of a group that calls this handler from now on. */
-  public Consumer consumer(ConsumerConfig config, RecordHandler handler) {
-    return newConsumer(config, Checks.notNull("handler", handler));
-  }
+/** Joins a consumer group in the background and returns a consumer to poll. */
+public <K, V> Consumer<K, V> consumer(ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
+checkOpen();
+FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+return start(new PollingConsumer<>(context, config, keySerde, valueSerde, publisher)); }
 
-  private Consumer newConsumer(ConsumerConfig config, RecordHandler handlerOrNull) {
-    checkOpen();
-    ConsumerImpl consumer =
-        new ConsumerImpl(
-            context,
-            admin,
-            this::producer,
-            Checks.notNull("config", config),
-            handlerOrNull,
-            consumers::remove);
-    consumers.add(consumer);
-    if (closeBegun.get()) {
-      consumer.close(0);
-      checkOpen();
-    }
-    return consumer;
-  }
+/** Joins a consumer group and calls the handler with byte array records. */
+public Subscription subscribe(ConsumerConfig config, RecordHandler<byte[], byte[]> handler) { return subscribe(config, Serdes.bytes(), Serdes.bytes(), handler); }
+
+/** Joins a consumer group in the background and calls the handler on worker threads. */
+public <K, V> Subscription subscribe(ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, RecordHandler<K, V> handler) {
+checkOpen();
+Checks.notNull("handler", handler);
+FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+return start(new HandlerSubscription<>(context, config, keySerde, valueSerde, publisher, handler)); }
+
+private <M extends AbstractGroupMember<?, ?>> M start(M member) {
+consumers.add(member);
+member.start(() -> consumers.remove(member));
+if (closeBegun.get()) { member.close(Duration.ZERO); checkOpen(); }
+return member; }
 
   public Admin admin() {
     return admin;
@@ -218,9 +221,9 @@ public final class MillraceClient implements AutoCloseable {
       return;
     }
     Deadline deadline = Deadline.after(timeoutMillis);
-    for (ConsumerImpl consumer : consumers) {
+    for (GroupMember consumer : consumers) {
 
-      consumer.close(deadline.remainingMillis());
+      consumer.close(Duration.ofMillis(deadline.remainingMillis()));
     }
     for (Producer<?, ?> producer : producers) {
 
@@ -243,7 +246,7 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   /** Cuts every connection without a word, as when the process dies; for tests. */
-  public void abandon() {
+  void abandon() {
     context.connections().close();
   }
 

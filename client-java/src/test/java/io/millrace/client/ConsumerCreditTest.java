@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -34,7 +36,7 @@ class ConsumerCreditTest extends ConsumerFixture {
   }
 
   /** So many are in hand until the client has decided about its next fetch. */
-  private RecordHandler together(int records) {
+  private RecordHandler<byte[], byte[]> together(int records) {
     CyclicBarrier all = new CyclicBarrier(records);
     return record -> {
       all.await();
@@ -57,9 +59,9 @@ class ConsumerCreditTest extends ConsumerFixture {
     Semaphore others = new Semaphore(0);
     AtomicInteger inside = new AtomicInteger();
     produceOneBatch(0, 0, 100);
-    Consumer consumer =
-        client.consumer(
-            config("t").withPrefetch(10).withWorkers(10),
+    Subscription consumer =
+        client.subscribe(
+            config("t").prefetch(10).workers(10).build(),
             record -> {
               inside.incrementAndGet();
               if (record.partition() == 0 && record.offset() < 9) {
@@ -99,9 +101,9 @@ class ConsumerCreditTest extends ConsumerFixture {
   @Test
   void aPartitionAtItsCapGoesOnAsSoonAsItHasRoom() {
     produceBatches("one", 0, 0, 1_000, 5);
-    Consumer consumer =
-        client.consumer(
-            config("one").withPrefetch(Prefetch.of(100).withPerPartition(10)).withWorkers(10),
+    Subscription consumer =
+        client.subscribe(
+            config("one").prefetch(Prefetch.of(100).withPerPartition(10)).workers(10).build(),
             together(10));
     await().until(() -> seen.size() == 1_000);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 1_000));
@@ -114,8 +116,8 @@ class ConsumerCreditTest extends ConsumerFixture {
     cluster.createTopic("twelve", 12);
     produceBatches("twelve", 0, 0, 300, 5);
     produceBatches("twelve", 3, 300, 300, 5);
-    client.consumer(
-        config("twelve").withPrefetch(Prefetch.of(100).withPerPartition(10)).withWorkers(20),
+    client.subscribe(
+        config("twelve").prefetch(Prefetch.of(100).withPerPartition(10)).workers(20).build(),
         together(20));
     await().until(() -> seen.size() == 600);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 600));

@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import java.time.Duration;
+
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -22,29 +24,29 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   @Test
   void deletedTopicIsDroppedAndDoesNotDelayClose() {
     produce("one", 0, 0, 3);
-    Consumer consumer = client.consumer(config("one", "t").withAckMode(AckMode.MANUAL));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one", "t").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(consumer.poll(10)) && records.size() == 3);
+    await().until(() -> records.addAll(consumer.poll(Duration.ofMillis(10))) && records.size() == 3);
     await().until(() -> consumer.assignment().size() == 7);
     cluster.deleteTopic("one");
     await()
         .until(
             () -> {
-              assertThat(consumer.poll(10)).isEmpty();
+              assertThat(consumer.poll(Duration.ofMillis(10))).isEmpty();
               return heldByTheMember() == 6;
             });
     assertThat(consumer.ack(records.get(0))).isFalse();
     assertThat(consumer.stats().unacknowledged()).isZero();
     // Longer than the time limit of the test.
-    consumer.close(60_000);
+    consumer.close(Duration.ofSeconds(60));
   }
 
   @Test
   void recreatedTopicIsConsumedAsANewTopic() {
     produce("one", 0, 0, 3);
-    Consumer consumer = client.consumer(config("one").withAckMode(AckMode.MANUAL));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> old = new ArrayList<>();
-    await().until(() -> old.addAll(consumer.poll(10)) && old.size() == 3);
+    await().until(() -> old.addAll(consumer.poll(Duration.ofMillis(10))) && old.size() == 3);
     cluster.deleteTopic("one");
     cluster.createTopic("one", 1);
     // Use a client that has no metadata for the deleted topic.
@@ -53,7 +55,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
       producer.send(Records.to("one", 0, "v4"));
     }
     List<ConsumerRecord<byte[], byte[]>> fresh = new ArrayList<>();
-    await().until(() -> fresh.addAll(consumer.poll(10)) && fresh.size() == 2);
+    await().until(() -> fresh.addAll(consumer.poll(Duration.ofMillis(10))) && fresh.size() == 2);
     assertThat(fresh).extracting(ConsumerFixture::value).containsExactly("v3", "v4");
     assertThat(consumer.ack(old.get(0))).isFalse();
     assertThat(consumer.ack(fresh.get(0))).isTrue();

@@ -1,5 +1,8 @@
 package io.millrace.client;
 
+import java.time.Duration;
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -16,8 +19,6 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.consumer.RetryInPlace;
-import io.millrace.client.consumer.TypedHandler;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -43,13 +44,12 @@ class ConsumerFailuresTest extends ConsumerFixture {
   void retriesInPlaceThenInRetryTopicsThenDeadLetters() {
     produceKeyed("one", "a1", "b1");
     AtomicInteger calls = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withTries(2).withDelays(1, 5))
-                        .withRetryDelaysMillis(List.of(50L, 80L))),
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80)).build()).build(),
             record -> {
               if (value(record).equals("a1")) {
                 calls.incrementAndGet();
@@ -86,9 +86,9 @@ class ConsumerFailuresTest extends ConsumerFixture {
   void commitsOnlyAfterTheDeadLetterIsAcknowledged() {
     produceKeyed("one", "a1");
     AtomicBoolean down = new AtomicBoolean(true);
-    Consumer consumer =
-        client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
+    Subscription consumer =
+        client.subscribe(
+            config("one").failurePolicy(FailurePolicy.builder().build()).build(),
             record -> {
               cluster.script(
                   (broker, kind, request) ->
@@ -122,17 +122,17 @@ class ConsumerFailuresTest extends ConsumerFixture {
   /** Returns the listener, which is reachable from every part of the consumer. */
   private WeakReference<?> closedWithACopyUnderWay() {
     RebalanceListener listener = new RebalanceListener() {};
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withAckMode(AckMode.AT_MOST_ONCE)
-                .withListener(listener)
-                .withTimes(config("one").times().withHandlerTimeout(60_000, false)),
+                .ackMode(AckMode.AT_MOST_ONCE)
+                .rebalanceListener(listener)
+                .handlerTimeout(Duration.ofSeconds(60)).build(),
             record -> {
               throw new IllegalStateException("always");
             });
     await().until(() -> consumer.stats().failed() == 1);
-    consumer.close(0);
+    consumer.close(Duration.ZERO);
     await().until(() -> consumer.stats().dropped() == 1);
     return new WeakReference<>(listener);
   }
@@ -146,14 +146,13 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce(longest, 0, 0, 1);
     produce("orders-eu", 0, 1, 1);
     AtomicInteger calls = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
-            ConsumerConfig.ofPatterns("g", "orders-*")
-                .withTimes(config("t").times())
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withTries(1))
-                        .withRetryDelaysMillis(List.of(10L))),
+    Subscription consumer =
+        client.subscribe(
+            ConsumerConfig.builder("g").patterns("orders-*")
+                .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10))
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(1)
+                        .retryTopics(Duration.ofMillis(10)).build()).build(),
             record -> {
               if (value(record).equals("v1") && calls.getAndIncrement() == 0) {
                 throw new io.millrace.client.errors.RetryableFailureException("down");
@@ -175,12 +174,12 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce("one.x", 0, 2, 1);
     List<String> others = Collections.synchronizedList(new ArrayList<>());
     FailurePolicy policy =
-        new FailurePolicy()
-            .withInPlace(new RetryInPlace().withTries(1))
-            .withRetryDelaysMillis(List.of(1L));
-    client.consumer(config("one.x").withFailurePolicy(policy), failsOnceThen(seen));
-    client.consumer(
-        ConsumerConfig.of("x.g", "one").withTimes(config("t").times()).withFailurePolicy(policy),
+        FailurePolicy.builder()
+            .maxAttempts(1)
+            .retryTopics(Duration.ofMillis(1)).build();
+    client.subscribe(config("one.x").failurePolicy(policy).build(), failsOnceThen(seen));
+    client.subscribe(
+        ConsumerConfig.builder("x.g", "one").sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10)).failurePolicy(policy).build(),
         failsOnceThen(others));
     String shared = "one.x.g.retry-1";
     await().until(() -> committed(shared, 0) == 2 && cluster.committed("x.g", shared, 0) == 2);
@@ -188,7 +187,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThat(others).containsExactly("v1");
   }
 
-  private static RecordHandler failsOnceThen(List<String> handled) {
+  private static RecordHandler<byte[], byte[]> failsOnceThen(List<String> handled) {
     return record -> {
       if (FailureHeaders.of(record) == null) {
         throw new io.millrace.client.errors.RetryableFailureException("down");
@@ -202,8 +201,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
     cluster.createTopic("one.g.retry-3", 1);
     produce("one.g.retry-3", 0, 0, 1);
     produce("one", 0, 1, 1);
-    client.consumer(
-        config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DROP)), this::see);
+    client.subscribe(
+        config("one").failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP).build()).build(), this::see);
     await().until(() -> committed("one.g.retry-3", 0) == 1 && committed("one", 0) == 1);
     assertThat(seen).containsExactlyInAnyOrder("v0", "v1");
   }
@@ -213,12 +212,11 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produceKeyed("one", "a1", "a2");
     CountDownLatch inHandler = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(
-                    FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)
-                        .withInPlace(new RetryInPlace().withDelays(60_000, 60_000))),
+                .failurePolicy(FailurePolicy.builder()
+                        .backoff(Duration.ofSeconds(60), Duration.ofSeconds(60)).build()).build(),
             record -> {
               inHandler.countDown();
               goOn.await();
@@ -227,12 +225,12 @@ class ConsumerFailuresTest extends ConsumerFixture {
     inHandler.await();
     Thread closing = new Thread(consumer::close);
     closing.start();
-    await().until(() -> consumer.health().contains("is given back"));
+    await().until(() -> consumer.health().contains("releasing"));
     goOn.countDown();
     closing.join(10_000);
     assertThat(closing.isAlive()).isFalse();
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
-    client.consumer(config("one"), this::see);
+    client.subscribe(config("one").build(), this::see);
     await().until(() -> seen.size() == 2);
     assertThat(seen).containsExactly("a1", "a2");
   }
@@ -250,11 +248,11 @@ class ConsumerFailuresTest extends ConsumerFixture {
               JsonSerde.of(Order.class).serialize(new Order("bread", 3))));
     }
     List<Order> orders = Collections.synchronizedList(new ArrayList<>());
-    Consumer consumer =
-        client.consumer(
-            config("one"),
-            TypedHandler.of(
-                Serdes.string(), JsonSerde.of(Order.class), (key, order, r) -> orders.add(order)));
+    Subscription consumer =
+        client.subscribe(
+            config("one").build(),
+            
+                Serdes.string(), JsonSerde.of(Order.class), record -> orders.add(record.value()));
     await().until(() -> consumer.stats().deadLetters() == 1 && orders.size() == 1);
     assertThat(orders).containsExactly(new Order("bread", 3));
     assertThat(cluster.records("one.g.dlq", 0).get(0).value()).isEqualTo(garbage);
@@ -264,10 +262,10 @@ class ConsumerFailuresTest extends ConsumerFixture {
   @Test
   void quarantineDeadLettersTheKeyInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.QUARANTINE_KEY)),
+                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.QUARANTINE_KEY).build()).build(),
             record -> {
               see(record);
               if (value(record).equals("a1")) {
@@ -290,17 +288,15 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce("one", 0, 0, 40);
     AtomicBoolean down = new AtomicBoolean(true);
     AtomicInteger calls = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(
-                    FailurePolicy.then(FailurePolicy.Action.DROP)
-                        .withInPlace(
-                            new RetryInPlace()
-                                .withTries(1_000_000)
-                                .withDelays(1, 10)
-                                .withBudget(1, 10_000))
-                        .withCircuitBreaker(new CircuitBreaker(10, 0.5, 300, 2))),
+                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP)
+                        
+                                .maxAttempts(1_000_000)
+                                .backoff(Duration.ofMillis(1), Duration.ofMillis(10))
+                                .retryBudget(1, 10_000)
+                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofMillis(300), 2)).build()).build(),
             record -> {
               calls.incrementAndGet();
               if (down.get()) {
@@ -308,7 +304,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
               }
               see(record);
             });
-    await().until(() -> consumer.health().contains("the handler failed too often"));
+    await().until(() -> consumer.health().contains("the circuit breaker is open"));
     int made = calls.get();
     assertThat(made).isLessThan(20);
     down.set(false);

@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.producer.Producer;
 import io.millrace.common.TopicPartition;
@@ -23,14 +22,14 @@ import org.junit.jupiter.api.Timeout;
 
 /** Provides a fake cluster and helpers for consumer group {@code g}. */
 @Timeout(30)
-public abstract class ConsumerFixture {
+abstract class ConsumerFixture {
 
   static final TopicPartition T0 = new TopicPartition("t", 0);
 
-  public FakeCluster cluster;
-  public MillraceClient client;
+  FakeCluster cluster;
+  MillraceClient client;
   private final List<MillraceClient> others = new ArrayList<>();
-  public final List<String> seen = Collections.synchronizedList(new ArrayList<>());
+  final List<String> seen = Collections.synchronizedList(new ArrayList<>());
 
   @BeforeEach
   void start() {
@@ -51,13 +50,13 @@ public abstract class ConsumerFixture {
     return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
-  public MillraceClient other() {
+  MillraceClient other() {
     MillraceClient other = newClient();
     others.add(other);
     return other;
   }
 
-  public void produce(String topic, int partition, int from, int count) {
+  void produce(String topic, int partition, int from, int count) {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = from; i < from + count; i++) {
         producer.send(to(topic, partition, "v" + i));
@@ -65,7 +64,7 @@ public abstract class ConsumerFixture {
     }
   }
 
-  public void produceKeyed(String topic, String... keysAndValues) {
+  void produceKeyed(String topic, String... keysAndValues) {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (String each : keysAndValues) {
         producer.send(keyed(topic, each.substring(0, 1), each));
@@ -73,12 +72,12 @@ public abstract class ConsumerFixture {
     }
   }
 
-  public static ConsumerConfig config(String... topics) {
-    return ConsumerConfig.of("g", topics)
-        .withTimes(new MemberTimes().withSessionTimeoutMillis(1_500).withCommitIntervalMillis(10));
+  static ConsumerConfig.Builder config(String... topics) {
+    return ConsumerConfig.builder("g", topics)
+        .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10));
   }
 
-  public void see(ConsumerRecord<byte[], byte[]> record) {
+  void see(ConsumerRecord<byte[], byte[]> record) {
     seen.add(value(record));
   }
 
@@ -86,17 +85,17 @@ public abstract class ConsumerFixture {
     return new String(record.value(), UTF_8);
   }
 
-  public static List<String> numbers(int from, int count) {
+  static List<String> numbers(int from, int count) {
     return IntStream.range(from, from + count).mapToObj(i -> "v" + i).toList();
   }
 
-  public long committed(String topic, int partition) {
+  long committed(String topic, int partition) {
     return cluster.committed("g", topic, partition);
   }
 
-  public static List<ConsumerRecord<byte[], byte[]>> poll(Consumer consumer) {
+  static List<ConsumerRecord<byte[], byte[]>> poll(Consumer<byte[], byte[]> consumer) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(consumer.poll(100)));
+    await().until(() -> records.addAll(consumer.poll(Duration.ofMillis(100))));
     return records;
   }
 }

@@ -1,5 +1,8 @@
 package io.millrace.client;
 
+import java.time.Duration;
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.bytes;
 import static io.millrace.client.Records.keyed;
 import static java.nio.charset.StandardCharsets.UTF_8;
@@ -34,8 +37,8 @@ class ConsumerKeysTest extends ConsumerFixture {
     AtomicBoolean twoAtOnce = new AtomicBoolean();
     AtomicInteger parallel = new AtomicInteger();
     AtomicInteger mostParallel = new AtomicInteger();
-    client.consumer(
-        config("one").withWorkers(16),
+    client.subscribe(
+        config("one").workers(16).build(),
         record -> {
           String key = new String(record.key(), UTF_8);
           AtomicInteger here = inside.computeIfAbsent(key, k -> new AtomicInteger());
@@ -71,12 +74,12 @@ class ConsumerKeysTest extends ConsumerFixture {
     }
     ConsumerConfig config =
         config("one")
-            .withPrefetch(100)
-            .withWorkers(8)
-            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.PAUSE_KEY));
+            .prefetch(100)
+            .workers(8)
+            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build()).build();
     MillraceClient first = other();
-    Consumer consumer =
-        first.consumer(
+    Subscription consumer =
+        first.subscribe(
             config,
             record -> {
               if (value(record).startsWith("bad")) {
@@ -97,12 +100,12 @@ class ConsumerKeysTest extends ConsumerFixture {
             () ->
                 cluster.lastHeartbeat("g", cluster.members("g").get(0)).getNotesList().stream()
                     .anyMatch(n -> n.getText().contains("key paused") && n.getOffset() == 0));
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isZero();
     first.abandon();
 
     List<String> again = Collections.synchronizedList(new ArrayList<>());
-    client.consumer(config, record -> again.add(value(record)));
+    client.subscribe(config, record -> again.add(value(record)));
     await().until(() -> again.size() == 2);
     assertThat(again).containsExactly("bad-0", "bad-1");
     await().until(() -> committed("one", 0) == 2_002);
@@ -112,11 +115,11 @@ class ConsumerKeysTest extends ConsumerFixture {
   void resumedKeyContinuesInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
     AtomicBoolean broken = new AtomicBoolean(true);
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withPrefetch(1)
-                .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.PAUSE_KEY)),
+                .prefetch(1)
+                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build()).build(),
             record -> {
               if (broken.get() && value(record).equals("a1")) {
                 throw new io.millrace.client.errors.PermanentFailureException("not yet");
@@ -141,11 +144,11 @@ class ConsumerKeysTest extends ConsumerFixture {
         producer.send(keyed("one", "k", "k-" + i));
       }
     }
-    Consumer consumer = client.consumer(config("one").withWorkers(2), this::see);
+    Subscription consumer = client.subscribe(config("one").workers(2).build(), this::see);
     consumer.pauseKey("one", bytes("bad"));
     // Ignore records handled before the pause.
-    await().until(() -> consumer.health().contains("a commit can hold no more gaps"));
-    assertThat(consumer.commit(2_000)).isTrue();
+    await().until(() -> consumer.health().contains("commit gaps"));
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(seen.size()).isLessThan(2_400);
     assertThat(consumer.resumeKey("one", bytes("bad"))).isTrue();
     await().until(() -> seen.size() == 2_400);
@@ -157,9 +160,9 @@ class ConsumerKeysTest extends ConsumerFixture {
   void repeatedlyReachingTheGapLimitNeverStalls() {
     produce("one", 0, 0, 30_000);
     AtomicInteger handled = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
-            config("one").withPrefetch(5_000).withWorkers(8), record -> handled.incrementAndGet());
+    Subscription consumer =
+        client.subscribe(
+            config("one").prefetch(5_000).workers(8).build(), record -> handled.incrementAndGet());
     await().until(() -> handled.get() == 30_000);
     await().until(() -> committed("one", 0) == 30_000);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(1_000);

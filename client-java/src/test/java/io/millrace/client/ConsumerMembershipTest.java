@@ -1,11 +1,12 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.Subscription;
+
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.fake.Fault;
 import io.millrace.common.ErrorCode;
@@ -30,15 +31,15 @@ class ConsumerMembershipTest extends ConsumerFixture {
   void slowHandlerKeepsItsMembership() {
     produce("one", 0, 0, 2);
     ConsumerConfig config =
-        config("one").withTimes(new MemberTimes().withSessionTimeoutMillis(500));
-    Consumer consumer =
-        client.consumer(
+        config("one").sessionTimeout(Duration.ofMillis(500)).build();
+    Subscription consumer =
+        client.subscribe(
             config,
             record -> {
               java.util.concurrent.locks.LockSupport.parkNanos(1_600_000_000L);
               see(record);
             });
-    await().until(() -> consumer.health().contains("handling offset 0 of one-0 since"));
+    await().until(() -> consumer.health().contains("handling offset 0 of one-0 for"));
     String member = cluster.members("g").get(0);
     await().until(() -> seen.size() == 2);
     assertThat(cluster.members("g")).containsExactly(member);
@@ -56,7 +57,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   /** Otherwise the member's partitions would stall until its session expires. */
   @Test
   void retriesTheLeaveRequest() {
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> cluster.members("g").size() == 1);
     AtomicInteger refused = new AtomicInteger();
     cluster.script(
@@ -77,9 +78,9 @@ class ConsumerMembershipTest extends ConsumerFixture {
   void closingMemberDoesNotFloodTheCoordinator() throws Exception {
     produce("t", 0, 0, 1);
     CountDownLatch goOn = new CountDownLatch(1);
-    Consumer closing =
-        client.consumer(
-            config("t"),
+    Subscription closing =
+        client.subscribe(
+            config("t").build(),
             record -> {
               see(record);
               goOn.await();
@@ -88,7 +89,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     Thread close = new Thread(closing::close);
     close.start();
     await().until(() -> closing.assignment().size() <= 1);
-    Consumer next = other().consumer(config("t"), record -> {});
+    Subscription next = other().subscribe(config("t").build(), record -> {});
     await().until(() -> next.assignment().size() >= 2);
     int before = cluster.seen(ApiKind.GROUP_HEARTBEAT).size();
     await()
@@ -105,16 +106,16 @@ class ConsumerMembershipTest extends ConsumerFixture {
     cluster.createTopic("early", 1);
     cluster.createTopic("late", 1);
     produce("late", 0, 0, 1);
-    Consumer one = client.consumer(config("early", "late"));
-    Consumer two = other().consumer(config("early", "late"));
+    Consumer<byte[], byte[]> one = client.consumer(config("early", "late").build());
+    Consumer<byte[], byte[]> two = other().consumer(config("early", "late").build());
     await().until(() -> one.assignment().size() == 1 && two.assignment().size() == 1);
     TopicPartition late = new TopicPartition("late", 0);
-    Consumer owner = one.assignment().contains(late) ? one : two;
-    Consumer next = owner == one ? two : one;
+    Consumer<byte[], byte[]> owner = one.assignment().contains(late) ? one : two;
+    Consumer<byte[], byte[]> next = owner == one ? two : one;
     assertThat(poll(owner)).hasSize(1);
     // The remaining partition is reassigned to the member that does not own it.
     cluster.deleteTopic("early");
-    await().until(() -> next.health().contains("come when others have released them"));
+    await().until(() -> next.health().contains("waiting for other members to release"));
     Thread close = new Thread(owner::close);
     close.start();
     close.join(10_000);
@@ -127,9 +128,9 @@ class ConsumerMembershipTest extends ConsumerFixture {
     for (int p = 0; p < 6; p++) {
       produce("t", p, p * 1_000, 100);
     }
-    Consumer first = client.consumer(config("t").withWorkers(2), this::see);
+    Subscription first = client.subscribe(config("t").workers(2).build(), this::see);
     await().until(() -> seen.size() > 20);
-    Consumer second = other().consumer(config("t").withWorkers(2), this::see);
+    Subscription second = other().subscribe(config("t").workers(2).build(), this::see);
     await().until(() -> second.assignment().size() == 3 && first.assignment().size() == 3);
     await().until(() -> seen.size() == 600);
     assertThat(seen).doesNotHaveDuplicates();
@@ -148,9 +149,9 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void partitionsOfADeadMemberAreReassigned() {
-    Consumer first = client.consumer(config("t"), this::see);
+    Subscription first = client.subscribe(config("t").build(), this::see);
     MillraceClient dying = other();
-    Consumer second = dying.consumer(config("t"), this::see);
+    Subscription second = dying.subscribe(config("t").build(), this::see);
     await().until(() -> second.assignment().size() == 3 && first.assignment().size() == 3);
     Set<TopicPartition> kept = first.assignment();
     dying.abandon();
@@ -168,16 +169,15 @@ class ConsumerMembershipTest extends ConsumerFixture {
     CountDownLatch inHandler = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
     List<TopicPartition> lost = Collections.synchronizedList(new ArrayList<>());
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withListener(
-                    new RebalanceListener() {
+                .rebalanceListener(new RebalanceListener() {
                       @Override
                       public void onLost(TopicPartition partition) {
                         lost.add(partition);
                       }
-                    }),
+                    }).build(),
             record -> {
               see(record);
               inHandler.countDown();
@@ -198,7 +198,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   /** Records rebalance events. */
-  private final class Heard implements RebalanceListener {
+  private final class RecordingListener implements RebalanceListener {
     @Override
     public void onAssigned(TopicPartition partition, long offset) {
       seen.add("assigned");
@@ -217,7 +217,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void reportsAPartitionLostWhileItIsReclaimed() {
-    client.consumer(config("one").withListener(new Heard()), record -> {});
+    client.subscribe(config("one").rebalanceListener(new RecordingListener()).build(), record -> {});
     await().until(() -> seen.size() == 1);
     cluster.script(
         (broker, kind, request) ->
@@ -239,11 +239,11 @@ class ConsumerMembershipTest extends ConsumerFixture {
   void reportsNoReleaseWithoutAnAssignment() {
     cluster.script(
         (broker, kind, request) -> kind == ApiKind.CLAIM ? new Fault.Delay(300, true) : Fault.NONE);
-    ConsumerConfig config = config("one").withListener(new Heard());
-    Consumer early = client.consumer(config, record -> {});
+    ConsumerConfig config = config("one").rebalanceListener(new RecordingListener()).build();
+    Subscription early = client.subscribe(config, record -> {});
     await().until(() -> cluster.seen(ApiKind.CLAIM).size() == 1);
     early.close();
-    Consumer next = client.consumer(config, record -> {});
+    Subscription next = client.subscribe(config, record -> {});
     await().until(() -> next.assignment().size() == 1);
     next.close();
     await().until(() -> seen.contains("assigned") && seen.size() >= 2);
@@ -252,7 +252,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void removedMemberRejoins() {
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     cluster.removeMember("g", cluster.members("g").get(0));
     await().until(() -> joins() >= 2 && consumer.assignment().size() == 1);
@@ -262,7 +262,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void keepsConsumingDuringCoordinatorFailover() {
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     cluster.broker(1).stop();
     cluster.moveLeader("one", 0, 2);
@@ -283,13 +283,12 @@ class ConsumerMembershipTest extends ConsumerFixture {
     CountDownLatch goOn = new CountDownLatch(1);
     ConsumerConfig config =
         config("one")
-            .withTimes(
-                new MemberTimes()
-                    .withSessionTimeoutMillis(1_500)
-                    .withCommitIntervalMillis(10)
-                    .withHandlerTimeout(200, true));
-    Consumer consumer =
-        client.consumer(
+            
+                    .sessionTimeout(Duration.ofMillis(1_500))
+                    .commitInterval(Duration.ofMillis(10))
+                    .handlerTimeout(Duration.ofMillis(200)).leaveOnHandlerTimeout(true).build();
+    Subscription consumer =
+        client.subscribe(
             config,
             record -> {
               see(record);
@@ -313,10 +312,10 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void staticMemberReplacesItsPredecessor() {
-    ConsumerConfig config = config("t").withInstance("one");
-    Consumer old = client.consumer(config, this::see);
+    ConsumerConfig config = config("t").instanceId("one").build();
+    Subscription old = client.subscribe(config, this::see);
     await().until(() -> old.assignment().size() == 6);
-    Consumer next = other().consumer(config, this::see);
+    Subscription next = other().subscribe(config, this::see);
     await().until(() -> next.assignment().size() == 6);
     assertThat(cluster.members("g")).hasSize(1);
   }

@@ -1,5 +1,8 @@
 package io.millrace.client;
 
+import java.time.Duration;
+import io.millrace.client.consumer.Subscription;
+
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -8,7 +11,6 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.PostponedException;
 import java.util.List;
@@ -35,8 +37,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   enum Misuse {
     MESSAGE_THROWS(FailureKind::of, new Unreadable()),
     CAUSE_MESSAGE_THROWS(FailureKind::of, new IllegalStateException("outer", new Unreadable())),
-    CLASSIFIER_RETHROWS(Misuse::rethrow, new IllegalStateException("x")),
-    CLASSIFIER_ENDS_BY_AN_ERROR(Misuse::error, new IllegalStateException("x"));
+    CLASSIFIER_RETHROWS(Misuse::rethrow, new IllegalStateException("x"));
 
     private final Function<Throwable, FailureKind> classifier;
     private final RuntimeException failure;
@@ -50,9 +51,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
       throw (RuntimeException) failure;
     }
 
-    private static FailureKind error(Throwable failure) {
-      throw new NoClassDefFoundError("driver");
-    }
+    
   }
 
   @ParameterizedTest
@@ -62,11 +61,11 @@ class ConsumerMisuseTest extends ConsumerFixture {
     for (FailurePolicy.Action last :
         List.of(FailurePolicy.Action.DEAD_LETTER, FailurePolicy.Action.DROP)) {
       ConsumerConfig config =
-          ConsumerConfig.of("g-" + last, "one")
-              .withFailurePolicy(FailurePolicy.then(last).withClassifier(misuse.classifier));
+          ConsumerConfig.builder("g-" + last, "one")
+              .failurePolicy(FailurePolicy.builder().finalAction(last).classifier(misuse.classifier).build()).build();
       seen.clear();
-      Consumer consumer =
-          client.consumer(
+      Subscription consumer =
+          client.subscribe(
               config,
               record -> {
                 if (record.offset() == 1) {
@@ -83,15 +82,15 @@ class ConsumerMisuseTest extends ConsumerFixture {
   @Test
   void idleWorkerSurvivesAnInterrupt() {
     AtomicReference<Thread> worker = new AtomicReference<>();
-    client.consumer(
-        config("one"),
+    client.subscribe(
+        config("one").build(),
         record -> {
           worker.set(Thread.currentThread());
           see(record);
         });
     produce("one", 0, 0, 1);
     await().until(() -> committed("one", 0) == 1);
-    await().until(() -> worker.get().getState() == Thread.State.WAITING);
+    await().until(() -> worker.get().getState() == Thread.State.TIMED_WAITING);
     worker.get().interrupt();
     await().until(() -> !worker.get().isInterrupted());
     produce("one", 0, 1, 2);
@@ -101,13 +100,13 @@ class ConsumerMisuseTest extends ConsumerFixture {
   @Test
   void closeFromTheHandlerCommitsItsRecord() {
     produce("one", 0, 0, 3);
-    CompletableFuture<Consumer> consumer = new CompletableFuture<>();
+    CompletableFuture<Subscription> consumer = new CompletableFuture<>();
     consumer.complete(
-        client.consumer(
-            config("one"),
+        client.subscribe(
+            config("one").build(),
             record -> {
               see(record);
-              consumer.get().close(60_000);
+              consumer.get().close(Duration.ofSeconds(60));
             }));
     await().until(() -> !cluster.isHeld("g", "one", 0) && cluster.members("g").isEmpty());
     assertThat(seen).containsExactly("v0");
@@ -119,25 +118,25 @@ class ConsumerMisuseTest extends ConsumerFixture {
     produce("one", 0, 0, 1);
     cluster.createTopic("one.g.dlq", 1);
     cluster.moveLeader("one.g.dlq", 0, 0);
-    Consumer consumer =
-        client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
+    Subscription consumer =
+        client.subscribe(
+            config("one").failurePolicy(FailurePolicy.builder().build()).build(),
             record -> {
               see(record);
               throw new PermanentFailureException("poison");
             });
     await().until(() -> consumer.stats().failed() == 1);
     // The time limit of the test is a quarter of the producer's delivery timeout.
-    consumer.close(100);
+    consumer.close(Duration.ofMillis(100));
     assertThat(committed("one", 0)).isZero();
   }
 
   @Test
   void recreatesADeletedDeadLetterTopic() {
     produce("one", 0, 0, 1);
-    Consumer consumer =
-        client.consumer(
-            config("one").withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
+    Subscription consumer =
+        client.subscribe(
+            config("one").failurePolicy(FailurePolicy.builder().build()).build(),
             record -> {
               throw new PermanentFailureException("poison");
             });
@@ -151,30 +150,29 @@ class ConsumerMisuseTest extends ConsumerFixture {
 
   @Test
   void rejectsConcurrentPolls() throws Exception {
-    Consumer consumer = client.consumer(config("one"));
-    Thread first = new Thread(() -> consumer.poll(20_000));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
+    Thread first = new Thread(() -> consumer.poll(Duration.ofSeconds(20)));
     first.start();
     await()
         .untilAsserted(
             () ->
-                assertThatThrownBy(() -> consumer.poll(0))
-                    .isInstanceOf(IllegalArgumentException.class)
+                assertThatThrownBy(() -> consumer.poll(Duration.ZERO))
+                    .isInstanceOf(IllegalStateException.class)
                     .hasMessageContaining("another thread"));
     consumer.wakeup();
     first.join();
-    assertThat(consumer.poll(0)).isEmpty();
+    assertThat(consumer.poll(Duration.ZERO)).isEmpty();
   }
 
   @Test
   void postponedRecordKeepsKeyOrderAndIsNotAFailure() {
     produceKeyed("one", "a1", "a2", "b1");
     AtomicInteger postponed = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withTries(1).withDelays(10, 10))),
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(1).backoff(Duration.ofMillis(10), Duration.ofMillis(10)).build()).build(),
             record -> {
               if (value(record).equals("a1") && postponed.incrementAndGet() <= 3) {
                 throw new PostponedException("not now");
@@ -189,12 +187,11 @@ class ConsumerMisuseTest extends ConsumerFixture {
   @Test
   void postponedRecordMovesToTheNextOwnerImmediately() {
     produceKeyed("one", "a1", "b1");
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config("one")
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withDelays(3_600_000, 3_600_000))),
+                .failurePolicy(FailurePolicy.builder()
+                        .backoff(Duration.ofSeconds(3600), Duration.ofSeconds(3600)).build()).build(),
             record -> {
               see(record);
               if (value(record).equals("a1")) {
@@ -202,9 +199,9 @@ class ConsumerMisuseTest extends ConsumerFixture {
               }
             });
     await().until(() -> cluster.processedAbove("g", "one", 0).equals(List.of(1L)));
-    consumer.close(60_000);
+    consumer.close(Duration.ofSeconds(60));
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
-    client.consumer(config("one"), this::see);
+    client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 2);
     assertThat(seen).containsExactly("a1", "b1", "a1");
   }

@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.keyed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -10,7 +12,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
@@ -48,26 +49,25 @@ class ConsumerPoisonTest extends ConsumerFixture {
   }
 
   private static FailurePolicy policy(Policy policy) {
-    RetryInPlace forEver = new RetryInPlace().withTries(1_000_000).withDelays(1, 5);
     return switch (policy) {
       case IN_PLACE ->
-          FailurePolicy.then(Action.DROP)
-              .withInPlace(forEver)
-              .withCircuitBreaker(CircuitBreaker.never());
+          FailurePolicy.builder().finalAction(Action.DROP)
+              .maxAttempts(1_000_000).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+              .circuitBreaker(CircuitBreaker.DISABLED).build();
       case RETRY_TOPICS ->
-          new FailurePolicy()
-              .withInPlace(new RetryInPlace().withTries(2).withDelays(1, 5))
-              .withRetryDelaysMillis(List.of(20L, 40L))
+          FailurePolicy.builder()
+              .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+              .retryTopics(Duration.ofMillis(20), Duration.ofMillis(40))
               // When the other keys are done, everything fails.
-              .withCircuitBreaker(CircuitBreaker.never());
-      case DEAD_LETTER -> FailurePolicy.then(Action.DEAD_LETTER);
-      case PAUSE_KEY -> FailurePolicy.then(Action.PAUSE_KEY);
-      case QUARANTINE_KEY -> FailurePolicy.then(Action.QUARANTINE_KEY);
+              .circuitBreaker(CircuitBreaker.DISABLED).build();
+      case DEAD_LETTER -> FailurePolicy.builder().build();
+      case PAUSE_KEY -> FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build();
+      case QUARANTINE_KEY -> FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build();
       // One failing key must not open even a sensitive breaker with unlimited retries.
       case CIRCUIT_BREAKER ->
-          FailurePolicy.then(Action.DROP)
-              .withInPlace(forEver.withDelays(5, 10).withBudget(1, 1_000_000))
-              .withCircuitBreaker(new CircuitBreaker(50, 0.5, 5_000, 3));
+          FailurePolicy.builder().finalAction(Action.DROP)
+              .maxAttempts(1_000_000).backoff(Duration.ofMillis(5), Duration.ofMillis(10)).retryBudget(1, 1_000_000)
+              .circuitBreaker(new CircuitBreaker(50, 0.5, Duration.ofSeconds(5), 3)).build();
     };
   }
 
@@ -88,10 +88,9 @@ class ConsumerPoisonTest extends ConsumerFixture {
         permanent && policy != Policy.CIRCUIT_BREAKER
             ? new PermanentFailureException("poison")
             : new RetryableFailureException("poison");
-    ConsumerConfig config = config("one").withWorkers(WORKERS);
-    long healthy = millis(ConsumerConfig.of("healthy", "one").withWorkers(WORKERS), null, null);
-    Consumer[] made = new Consumer[1];
-    long poisoned = millis(config.withFailurePolicy(policy(policy)), failure, made);
+    long healthy = millis(ConsumerConfig.builder("healthy", "one").workers(WORKERS).build(), null, null);
+    Subscription[] made = new Subscription[1];
+    long poisoned = millis(config("one").workers(WORKERS).failurePolicy(policy(policy)).build(), failure, made);
     System.out.printf(
         "%s: %d records of other keys in %d ms, longest gap %d ms, without poison in %d ms%n",
         policy, OTHERS, poisoned, longestGapMillis, healthy);
@@ -101,13 +100,13 @@ class ConsumerPoisonTest extends ConsumerFixture {
   }
 
   /** Returns the time taken to process the records of the other keys. */
-  private long millis(ConsumerConfig config, RuntimeException failureOrNull, Consumer[] made) {
+  private long millis(ConsumerConfig config, RuntimeException failureOrNull, Subscription[] made) {
     CountDownLatch others = new CountDownLatch(OTHERS);
     AtomicLong first = new AtomicLong();
     AtomicLong before = new AtomicLong(Long.MAX_VALUE);
     AtomicLong longestGap = new AtomicLong();
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config,
             record -> {
               first.compareAndSet(0, System.nanoTime());
@@ -136,13 +135,13 @@ class ConsumerPoisonTest extends ConsumerFixture {
     return took;
   }
 
-  private void became(Policy policy, Consumer consumer, int poison) {
+  private void became(Policy policy, Subscription consumer, int poison) {
     switch (policy) {
       case IN_PLACE, CIRCUIT_BREAKER -> {
         // The key's first record is retried indefinitely while its later records wait.
         assertThat(consumer.stats().retriedInPlace()).isPositive();
         assertThat(consumer.stats().dropped()).isZero();
-        assertThat(consumer.commit(5_000)).isTrue();
+        consumer.commit(Duration.ofSeconds(5));
         assertThat(committed("one", 0)).isZero();
         assertThat(consumer.stats().unacknowledged()).isEqualTo(poison);
       }
@@ -163,7 +162,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
         await().until(() -> consumer.pausedKeys().get(0).records() == poison);
         assertThat(consumer.stats().failed()).isEqualTo(1);
         assertThat(consumer.stats().unacknowledged()).isZero();
-        assertThat(consumer.commit(5_000)).isTrue();
+        consumer.commit(Duration.ofSeconds(5));
         assertThat(committed("one", 0)).isZero();
       }
     }

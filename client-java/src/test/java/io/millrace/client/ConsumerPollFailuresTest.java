@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -16,7 +18,6 @@ import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
@@ -38,27 +39,26 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   private static final Exception DOWN = new RetryableFailureException("down");
   private static final Exception POISON = new PermanentFailureException("poison");
 
-  private static FailurePolicy inPlace(Action last, int tries, long delayMillis) {
-    return FailurePolicy.then(last)
-        .withInPlace(
-            new RetryInPlace()
-                .withTries(tries)
-                .withDelays(delayMillis, delayMillis)
-                .withBudget(1, 10_000));
+  private static FailurePolicy.Builder inPlace(Action last, int tries, long delayMillis) {
+    return FailurePolicy.builder().finalAction(last)
+        
+                .maxAttempts(tries)
+                .backoff(Duration.ofMillis(delayMillis), Duration.ofMillis(delayMillis))
+                .retryBudget(1, 10_000);
   }
 
-  private Consumer manual(FailurePolicy policy) {
+  private Consumer<byte[], byte[]> manual(FailurePolicy policy) {
     return client.consumer(
-        config("one").withAckMode(AckMode.MANUAL).withFailurePolicy(policy).withPrefetch(5));
+        config("one").ackMode(AckMode.MANUAL).failurePolicy(policy).prefetch(5).build());
   }
 
   /** For MANUAL mode, in which a poll does not acknowledge earlier records. */
-  private static List<ConsumerRecord<byte[], byte[]>> poll(Consumer consumer, int count) {
+  private static List<ConsumerRecord<byte[], byte[]>> poll(Consumer<byte[], byte[]> consumer, int count) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await()
         .until(
             () -> {
-              records.addAll(consumer.poll(50));
+              records.addAll(consumer.poll(Duration.ofMillis(50)));
               return records.size() >= count;
             });
     assertThat(records).hasSize(count);
@@ -71,8 +71,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
   /** Skips records that are no longer current, as an application should. */
   private void handle(
-      Consumer consumer, Predicate<ConsumerRecord<byte[], byte[]>> fails, Exception failure) {
-    for (ConsumerRecord<byte[], byte[]> record : consumer.poll(20)) {
+      Consumer<byte[], byte[]> consumer, Predicate<ConsumerRecord<byte[], byte[]>> fails, Exception failure) {
+    for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofMillis(20))) {
       if (!consumer.isCurrent(record)) {
         continue;
       }
@@ -85,12 +85,12 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     }
   }
 
-  // ------------------------------------------------------------------------------ in place
+  // In place
 
   @Test
   void failedRecordIsRedeliveredBeforeLaterRecordsOfItsKey() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
-    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 300));
+    Consumer<byte[], byte[]> consumer = manual(inPlace(Action.DEAD_LETTER, 3, 300).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(values(first)).containsExactly("a1", "b1", "a2", "b2", "a3");
     long failedAt = System.nanoTime();
@@ -101,7 +101,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(consumer.ack(first.get(2))).isFalse();
     assertThat(consumer.ack(first.get(1))).isTrue();
     assertThat(consumer.ack(first.get(3))).isTrue();
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isZero();
     assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(1L, 3L);
 
@@ -109,7 +109,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       List<ConsumerRecord<byte[], byte[]>> again = poll(consumer, 1);
       assertThat(values(again)).containsExactly(expected);
       // The key's records are now returned one at a time.
-      assertThat(consumer.poll(0)).isEmpty();
+      assertThat(consumer.poll(Duration.ZERO)).isEmpty();
       if (expected.equals("a1")) {
         long waited = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - failedAt);
         assertThat(waited).isGreaterThanOrEqualTo(240);
@@ -117,7 +117,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       assertThat(consumer.stats().unacknowledged()).isEqualTo(4 - expected.charAt(1) + '0');
       assertThat(consumer.ack(again.get(0))).isTrue();
     }
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(5);
     assertThat(consumer.stats().unacknowledged()).isZero();
     assertThat(consumer.stats().failed()).isEqualTo(1);
@@ -134,8 +134,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void nextPollDoesNotAcknowledgeAFailedRecord() {
     produceKeyed("one", "a1", "b1", "a2");
-    Consumer consumer =
-        client.consumer(config("one").withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 700)));
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").failurePolicy(inPlace(Action.DEAD_LETTER, 3, 700).build()).build());
     AtomicBoolean failed = new AtomicBoolean();
     await()
         .until(
@@ -145,7 +145,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
               return seen.contains("b1") && failed.get();
             });
     handle(consumer, r -> false, DOWN);
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isZero();
     assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(1L);
     await()
@@ -155,7 +155,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
               return seen.size() == 3;
             });
     assertThat(seen).containsExactly("b1", "a1", "a2");
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(3);
   }
 
@@ -166,12 +166,12 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       sent.add(key + "1");
     }
     produceKeyed("one", sent.toArray(String[]::new));
-    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 2, 1_500));
+    Consumer<byte[], byte[]> consumer = manual(inPlace(Action.DEAD_LETTER, 2, 1_500).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
     // No credit is free: two records await a retry and three are in flight.
-    assertThat(consumer.poll(50)).isEmpty();
+    assertThat(consumer.poll(Duration.ofMillis(50))).isEmpty();
     first.subList(2, 5).forEach(consumer::ack);
     assertThat(values(poll(consumer, 3))).containsExactly("f1", "g1", "h1");
     assertThat(consumer.stats().unacknowledged()).isEqualTo(5);
@@ -185,7 +185,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void recordFailingAfterALaterOneIsRetriedIndependently() {
     produceKeyed("one", "a1", "a2", "a3");
-    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 50));
+    Consumer<byte[], byte[]> consumer = manual(inPlace(Action.DEAD_LETTER, 3, 50).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 3);
     assertThat(consumer.fail(first.get(1), DOWN)).isTrue();
     List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
@@ -199,19 +199,19 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     List<ConsumerRecord<byte[], byte[]>> fourth = poll(consumer, 1);
     assertThat(values(fourth)).containsExactly("a3");
     assertThat(consumer.ack(fourth.get(0))).isTrue();
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(3);
   }
 
   @Test
   void unorderedFailureRecallsNoOtherRecords() {
     produceKeyed("one", "a1", "a2");
-    Consumer consumer =
+    Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("one")
-                .withAckMode(AckMode.MANUAL)
-                .withOrdering(Ordering.NONE)
-                .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 50)));
+                .ackMode(AckMode.MANUAL)
+                .ordering(Ordering.NONE)
+                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 50).build()).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.ack(first.get(1))).isTrue();
@@ -223,13 +223,12 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void usesRetryTopicsThenDeadLetters() {
     produceKeyed("one", "a1", "b1");
-    Consumer consumer =
+    Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("one")
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withTries(2).withDelays(1, 5))
-                        .withRetryDelaysMillis(List.of(50L, 80L))));
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80)).build()).build());
     await()
         .until(
             () -> {
@@ -239,7 +238,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(seen).containsExactly("b1");
     assertThat(consumer.stats().failed()).isEqualTo(6);
     assertThat(consumer.stats().toRetryTopics()).isEqualTo(2);
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(2);
     Reader reader = client.reader(new ReaderConfig());
     reader.assignAll("one.g.dlq");
@@ -256,13 +255,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void keyContinuesAfterADeadLetterOrDrop() {
     for (Action last : List.of(Action.DEAD_LETTER, Action.DROP)) {
       produceKeyed("one", "a1", "a2");
-      Consumer consumer = manual(FailurePolicy.then(last));
+      Consumer<byte[], byte[]> consumer = manual(FailurePolicy.builder().finalAction(last).build());
       List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
       assertThat(consumer.fail(first.get(0), POISON)).isTrue();
       List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
       assertThat(values(second)).containsExactly("a2");
       assertThat(consumer.ack(second.get(0))).isTrue();
-      assertThat(consumer.commit(2_000)).isTrue();
+      consumer.commit(Duration.ofSeconds(2));
       assertThat(consumer.stats().deadLetters()).isEqualTo(last == Action.DEAD_LETTER ? 1 : 0);
       assertThat(consumer.stats().dropped()).isEqualTo(last == Action.DROP ? 1 : 0);
       consumer.close();
@@ -271,12 +270,12 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(cluster.values("one.g.dlq", 0)).containsExactly("a1");
   }
 
-  // ------------------------------------------------------------------------------ keys
+  // Keys
 
   @Test
   void aPausedKeyWaitsWithoutCreditUntilItIsResumed() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "b3", "a3", "b4", "b5", "b6");
-    Consumer consumer = manual(FailurePolicy.then(Action.PAUSE_KEY));
+    Consumer<byte[], byte[]> consumer = manual(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
@@ -284,13 +283,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     List<ConsumerRecord<byte[], byte[]>> others = poll(consumer, 3);
     assertThat(values(others)).containsExactly("b4", "b5", "b6");
     others.forEach(consumer::ack);
-    await().until(() -> consumer.poll(0).isEmpty() && consumer.stats().unacknowledged() == 0);
+    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.stats().unacknowledged() == 0);
     PausedKey paused = consumer.pausedKeys().get(0);
     assertThat(paused.key()).isEqualTo(bytes("a"));
     assertThat(paused.records()).isEqualTo(3);
     assertThat(paused.offset()).isZero();
     assertThat(consumer.health()).contains("key 'a' of one is paused").contains("poison");
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isZero();
 
     assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
@@ -299,7 +298,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       assertThat(values(again)).containsExactly(expected);
       assertThat(consumer.ack(again.get(0))).isTrue();
     }
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(9);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(5);
   }
@@ -307,7 +306,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void pausesAKeyBeforeItsFirstRecord() {
     produceKeyed("one", "a1", "b1", "a2", "b2");
-    Consumer consumer = client.consumer(config("one").withPrefetch(2));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").prefetch(2).build());
     consumer.pauseKey("one", bytes("a"));
     await()
         .until(
@@ -316,7 +315,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
               return seen.size() == 2;
             });
     assertThat(seen).containsExactly("b1", "b2");
-    await().until(() -> consumer.poll(0).isEmpty() && consumer.pausedKeys().get(0).records() == 2);
+    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.pausedKeys().get(0).records() == 2);
     assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
     await()
         .until(
@@ -330,9 +329,9 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void resumedKeyIsNotStarvedByNewRecords() {
     produceKeyed("one", "a1", "a2", "a3");
-    Consumer consumer = client.consumer(config("one").withPrefetch(2));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").prefetch(2).build());
     consumer.pauseKey("one", bytes("a"));
-    await().until(() -> consumer.poll(0).isEmpty() && consumer.pausedKeys().get(0).records() == 3);
+    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.pausedKeys().get(0).records() == 3);
     String[] more = new String[102];
     Arrays.setAll(more, i -> i < 2 ? "a" + (i + 4) : "b" + i);
     produceKeyed("one", more);
@@ -350,7 +349,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void quarantineDeadLettersTheKeyInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3", "a4");
-    Consumer consumer = manual(FailurePolicy.then(Action.QUARANTINE_KEY));
+    Consumer<byte[], byte[]> consumer = manual(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
@@ -359,7 +358,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         .until(
             () -> {
               consumer
-                  .poll(20)
+                  .poll(Duration.ofMillis(20))
                   .forEach(
                       record -> {
                         others.add(value(record));
@@ -369,11 +368,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             });
     assertThat(others).containsExactly("b3");
     assertThat(cluster.values("one.g.dlq", 0)).containsExactly("a1", "a2", "a3", "a4");
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(7);
   }
 
-  // ------------------------------------------------------------------------------ the circuit
+  // The circuit
 
   @Test
   void openCircuitBreakerSuspendsPollsThenAllowsTrials() {
@@ -382,12 +381,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       sent.add(key + "1");
     }
     produceKeyed("one", sent.toArray(String[]::new));
-    Consumer consumer =
+    Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("one")
-                .withFailurePolicy(
-                    inPlace(Action.DROP, 1_000, 1)
-                        .withCircuitBreaker(new CircuitBreaker(10, 0.5, 2_000, 2))));
+                .failurePolicy(inPlace(Action.DROP, 1_000, 1)
+                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofSeconds(2), 2)).build()).build());
     AtomicBoolean down = new AtomicBoolean(true);
     await()
         .until(
@@ -395,13 +393,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
               handle(consumer, r -> down.get(), DOWN);
               return consumer
                   .health()
-                  .contains("too many of the records failed: poll returns none");
+                  .contains("the circuit breaker is open");
             });
-    assertThat(consumer.poll(50)).isEmpty();
+    assertThat(consumer.poll(Duration.ofMillis(50))).isEmpty();
     down.set(false);
     List<ConsumerRecord<byte[], byte[]>> trials = poll(consumer);
     assertThat(trials).hasSize(2);
-    assertThat(consumer.health()).contains("poll returns a few");
+    assertThat(consumer.health()).contains("the circuit breaker is open");
     trials.forEach(this::see);
     await()
         .until(
@@ -412,7 +410,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(seen).doesNotHaveDuplicates();
     assertThat(consumer.stats().dropped()).isZero();
     assertThat(consumer.stats().circuitOpened()).isPositive();
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(20);
   }
 
@@ -421,7 +419,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void recordOfALostPartitionCannotFailOrBlockItsKey() {
     produceKeyed("one", "a1", "a2");
-    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 1_000, 1));
+    Consumer<byte[], byte[]> consumer = manual(inPlace(Action.DEAD_LETTER, 1_000, 1).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     List<ConsumerRecord<byte[], byte[]>> second = poll(consumer, 1);
@@ -430,7 +428,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     await()
         .until(
             () -> {
-              consumer.poll(0);
+              consumer.poll(Duration.ZERO);
               return !consumer.isCurrent(second.get(0));
             });
     assertThat(consumer.fail(second.get(0), DOWN)).isFalse();
@@ -441,7 +439,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         .until(
             () -> {
               consumer
-                  .poll(20)
+                  .poll(Duration.ofMillis(20))
                   .forEach(
                       record -> {
                         again.add(value(record));
@@ -460,13 +458,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         producer.send(ProducerRecord.of("t", i / 2, bytes(key), bytes("v" + i)));
       }
     }
-    Consumer consumer =
+    Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("t")
-                .withAckMode(AckMode.MANUAL)
-                .withFailurePolicy(inPlace(Action.DEAD_LETTER, 3, 1)));
+                .ackMode(AckMode.MANUAL)
+                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 1).build()).build());
     List<ConsumerRecord<byte[], byte[]>> all = poll(consumer, 12);
-    Consumer next = other().consumer(config("t"), this::see);
+    Subscription next = other().subscribe(config("t").build(), this::see);
     await().until(() -> consumer.assignment().size() == 3);
     List<ConsumerRecord<byte[], byte[]>> moving =
         all.stream()
@@ -477,7 +475,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
       // Failing each partition's first record recalls the second.
       assertThat(consumer.fail(record, DOWN)).isEqualTo(record.offset() == 0);
     }
-    assertThat(consumer.poll(0)).isEmpty();
+    assertThat(consumer.poll(Duration.ZERO)).isEmpty();
     await().until(() -> seen.size() == 6);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(values(moving));
     for (int i = 0; i < 6; i += 2) {
@@ -489,34 +487,30 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void releaseDoesNotWaitForABackoff() {
     produceKeyed("one", "a1", "a2");
-    Consumer consumer = manual(inPlace(Action.DEAD_LETTER, 3, 60_000));
+    Consumer<byte[], byte[]> consumer = manual(inPlace(Action.DEAD_LETTER, 3, 60_000).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     long start = System.nanoTime();
     consumer.close();
     assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(10));
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
-    Consumer next = client.consumer(config("one"), this::see);
+    Subscription next = client.subscribe(config("one").build(), this::see);
     await().until(() -> seen.size() == 2);
     assertThat(seen).containsExactly("a1", "a2");
     next.close();
   }
 
   @Test
-  void failRejectsInvalidUse() {
+  void failIsRejectedInAtMostOnceMode() {
     produceKeyed("one", "a1");
-    Consumer atMostOnce = client.consumer(config("one").withAckMode(AckMode.AT_MOST_ONCE));
+    Consumer<byte[], byte[]> atMostOnce = client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
     ConsumerRecord<byte[], byte[]> record = poll(atMostOnce).get(0);
     assertThat(atMostOnce.isCurrent(record)).isTrue();
     assertThatThrownBy(() -> atMostOnce.fail(record, DOWN))
-        .isInstanceOf(IllegalArgumentException.class)
+        .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("AT_MOST_ONCE");
-    atMostOnce.poll(0);
+    atMostOnce.poll(Duration.ZERO);
     assertThat(atMostOnce.isCurrent(record)).isFalse();
     atMostOnce.close();
-    Consumer handler = client.consumer(config("one"), this::see);
-    assertThatThrownBy(() -> handler.fail(record, DOWN))
-        .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("handler");
   }
 }

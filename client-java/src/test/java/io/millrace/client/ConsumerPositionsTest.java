@@ -1,5 +1,7 @@
 package io.millrace.client;
 
+import io.millrace.client.consumer.Subscription;
+
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -37,19 +39,19 @@ class ConsumerPositionsTest extends ConsumerFixture {
   @Test
   void backwardSeekIsCommittedAndRedelivers() {
     produce("one", 0, 0, 10);
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 10);
     TopicPartition tp = new TopicPartition("one", 0);
     consumer.seek(tp, 4);
     consumer.seek(tp, 6);
     await().until(() -> seen.size() >= 14 && committed("one", 0) == 10);
     assertThat(seen.subList(seen.size() - 4, seen.size())).isEqualTo(numbers(6, 4));
-    assertThatThrownBy(() -> consumer.seek(T0, 1)).isInstanceOf(IllegalArgumentException.class);
+    assertThatThrownBy(() -> consumer.seek(T0, 1)).isInstanceOf(IllegalStateException.class);
   }
 
   @Test
   void pausedPartitionDoesNotBlockOthers() {
-    Consumer consumer = client.consumer(config("t"), this::see);
+    Subscription consumer = client.subscribe(config("t").build(), this::see);
     await().until(() -> consumer.assignment().size() == 6);
     consumer.pause(List.of(T0));
     produce("t", 0, 0, 5);
@@ -62,7 +64,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
             () ->
                 consumer
                     .health()
-                    .contains("5 partitions are processed to their ends and wait for new records"));
+                    .contains("5 partitions are caught up"));
     consumer.resume(List.of(T0));
     await().until(() -> seen.size() == 10);
   }
@@ -76,14 +78,14 @@ class ConsumerPositionsTest extends ConsumerFixture {
         producer.send(to("t", 0, "v" + i));
       }
     }
-    Consumer consumer =
+    Consumer<byte[], byte[]> consumer =
         client.consumer(
-            config("t").withPrefetch(Prefetch.of(10).withBytes(1).withMaxPollRecords(1)));
+            config("t").prefetch(Prefetch.of(10).withBytes(1).withMaxPollRecords(1)).build());
     List<String> polled = new ArrayList<>(Records.values(poll(consumer)));
     consumer.pause(List.of(T0));
     for (int i = 0; i < 3; i++) {
       // All partitions are empty, so later fetches follow the regular rotation.
-      assertThat(consumer.poll(100)).isEmpty();
+      assertThat(consumer.poll(Duration.ofMillis(100))).isEmpty();
       produce("t", 1, 100 + i, 1);
       assertThat(Records.values(poll(consumer))).containsExactly("v" + (100 + i));
     }
@@ -98,23 +100,22 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void retentionLossIsCountedAndReportedOnce() {
     produce("one", 0, 0, 10);
     cluster.deleteBelow("one", 0, 0);
-    Consumer first = client.consumer(config("one"), this::see);
+    Subscription first = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 10);
     first.close();
     produce("one", 0, 10, 10);
     produce("one", 0, 20, 5);
     cluster.deleteBelow("one", 0, 20);
     List<Long> told = Collections.synchronizedList(new ArrayList<>());
-    Consumer next =
-        client.consumer(
+    Subscription next =
+        client.subscribe(
             config("one")
-                .withListener(
-                    new RebalanceListener() {
+                .rebalanceListener(new RebalanceListener() {
                       @Override
                       public void onRecordsLost(TopicPartition partition, long records) {
                         told.add(records);
                       }
-                    }),
+                    }).build(),
             this::see);
     await().until(() -> committed("one", 0) == 25);
     assertThat(told).containsExactly(10L);
@@ -125,9 +126,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
   @Test
   void recordsProcessedByAPreviousOwnerAreNotCountedAsLost() {
     produce("one", 0, 0, 20);
-    Consumer first = client.consumer(config("one").withAckMode(AckMode.MANUAL));
+    Consumer<byte[], byte[]> first = client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(first.poll(100)) | records.size() == 20);
+    await().until(() -> records.addAll(first.poll(Duration.ofMillis(100))) | records.size() == 20);
     records.subList(5, 20).forEach(first::ack);
     first.close();
     AtomicBoolean claimedOnly = new AtomicBoolean(true);
@@ -137,7 +138,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
                 ? Fault.rejectEach(ErrorCode.NOT_READY)
                 : Fault.NONE);
     int claims = cluster.seen(ApiKind.CLAIM).size();
-    Consumer next = client.consumer(config("one"), this::see);
+    Subscription next = client.subscribe(config("one").build(), this::see);
     await().until(() -> next.assignment().size() == 1);
     cluster.deleteBelow("one", 0, 10);
     claimedOnly.set(false);
@@ -152,12 +153,12 @@ class ConsumerPositionsTest extends ConsumerFixture {
   @Test
   void lossIsCommittedEvenWithoutLaterRecords() {
     produce("one", 0, 0, 10);
-    Consumer first = client.consumer(config("one"), this::see);
+    Subscription first = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 10);
     first.close();
     produce("one", 0, 10, 10);
     cluster.deleteBelow("one", 0, 20);
-    Consumer next = client.consumer(config("one"), this::see);
+    Subscription next = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 20);
     assertThat(next.stats().recordsLost()).isEqualTo(10);
     assertThat(seen).hasSize(10);
@@ -165,18 +166,18 @@ class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
   void partitionErrorEndsAWaitingPoll() {
-    Consumer consumer = client.consumer(config("one").withOnLost(DataLossPolicy.FAIL));
-    await().until(() -> consumer.poll(0).isEmpty() && consumer.assignment().size() == 1);
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").dataLossPolicy(DataLossPolicy.FAIL).build());
+    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
     cluster.readableEnd("one", 0, 0);
     produce("one", 0, 0, 3);
     cluster.later(300, () -> cluster.deleteBelow("one", 0, 2));
-    assertThatThrownBy(() -> consumer.poll(600_000)).isInstanceOf(RecordsLostException.class);
+    assertThatThrownBy(() -> consumer.poll(Duration.ofSeconds(600))).isInstanceOf(RecordsLostException.class);
   }
 
   @Test
   void leaderChangesCauseNoLossOrDuplicates() {
     AtomicInteger sent = new AtomicInteger();
-    Consumer consumer = client.consumer(config("t").withWorkers(4), this::see);
+    Subscription consumer = client.subscribe(config("t").workers(4).build(), this::see);
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int round = 0; round < 20; round++) {
         for (int p = 0; p < 6; p++) {
@@ -187,7 +188,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
       }
     }
     await().until(() -> seen.size() == 120);
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
     assertThat(seen).doesNotHaveDuplicates();
     for (int p = 0; p < 6; p++) {
       assertThat(committed("t", p)).isEqualTo(20);
@@ -200,9 +201,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
     cluster.createTopic("orders-eu.g.dlq", 1);
     produce("orders-eu", 0, 0, 2);
     produce("orders-eu.g.dlq", 0, 100, 2);
-    Consumer consumer =
-        client.consumer(
-            ConsumerConfig.ofPatterns("g", "orders-*").withTimes(config("t").times()), this::see);
+    Subscription consumer =
+        client.subscribe(
+            ConsumerConfig.builder("g").patterns("orders-*").sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10)).build(), this::see);
     await().until(() -> seen.size() == 2);
     cluster.createTopic("orders-us", 1);
     produce("orders-us", 0, 10, 2);
@@ -213,7 +214,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
             new TopicPartition("orders-eu", 0), new TopicPartition("orders-us", 0));
   }
 
-  // ------------------------------------------------------------------------------ by time
+  // By time
 
   /** One record a minute, the last one a minute ago. */
   private Instant produceMinutes(int count) {
@@ -232,7 +233,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void seeksToATimestampEarliestAndLatest() {
     TopicPartition one = new TopicPartition("one", 0);
     Instant first = produceMinutes(10);
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 10);
 
     Instant fourth = first.plus(4, ChronoUnit.MINUTES);
@@ -256,10 +257,10 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void seekToLatestSkipsExistingRecords() {
     TopicPartition one = new TopicPartition("one", 0);
     produce("one", 0, 0, 10);
-    Consumer consumer = client.consumer(config("one").withPrefetch(2));
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").prefetch(2).build());
     assertThat(poll(consumer)).isNotEmpty();
     assertThat(consumer.seek(List.of(one), OffsetSpec.latest())).isEqualTo(Map.of(one, 10L));
-    assertThat(consumer.commit(2_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(10);
     produce("one", 0, 10, 1);
     List<ConsumerRecord<byte[], byte[]>> next = poll(consumer);
@@ -271,10 +272,10 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void seeksAllPartitionsOrNone() {
     TopicPartition one = new TopicPartition("one", 0);
     produce("one", 0, 0, 10);
-    Consumer consumer = client.consumer(config("one"), this::see);
+    Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 10);
     assertThatThrownBy(() -> consumer.seek(List.of(one, T0), OffsetSpec.earliest()))
-        .isInstanceOf(IllegalArgumentException.class)
+        .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("t-0 is not assigned");
     assertThat(consumer.seek(List.of(), OffsetSpec.earliest())).isEmpty();
     produce("one", 0, 10, 1);
@@ -286,14 +287,14 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void startTimestampAppliesOnlyWithoutCommittedOffsets() {
     Instant first = produceMinutes(10);
     ConsumerConfig config =
-        config("one").withStart(OffsetSpec.atTime(first.plus(6, ChronoUnit.MINUTES)));
-    Consumer consumer = client.consumer(config, this::see);
+        config("one").start(OffsetSpec.atTime(first.plus(6, ChronoUnit.MINUTES))).build();
+    Subscription consumer = client.subscribe(config, this::see);
     await().until(() -> committed("one", 0) == 10);
     assertThat(seen).isEqualTo(numbers(6, 4));
     consumer.close();
 
     produce("one", 0, 10, 1);
-    Consumer next = client.consumer(config.withStart(OffsetSpec.atTime(first)), this::see);
+    Subscription next = client.subscribe(config("one").start(OffsetSpec.atTime(first)).build(), this::see);
     await().until(() -> committed("one", 0) == 11);
     assertThat(seen).isEqualTo(numbers(6, 5));
     next.close();
@@ -303,28 +304,28 @@ class ConsumerPositionsTest extends ConsumerFixture {
   void startLookupIsRetriedAndDoesNotDelayClose() {
     Instant first = produceMinutes(4);
     ConsumerConfig config =
-        config("one").withStart(OffsetSpec.atTime(first.plus(2, ChronoUnit.MINUTES)));
+        config("one").start(OffsetSpec.atTime(first.plus(2, ChronoUnit.MINUTES))).build();
     cluster.moveLeader("one", 0, 0);
-    Consumer gone = client.consumer(config, this::see);
+    Subscription gone = client.subscribe(config, this::see);
     await().until(() -> gone.health().contains("one-0: claiming"));
     long start = System.nanoTime();
     gone.close();
     assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(10));
 
-    Consumer consumer = other().consumer(config, this::see);
+    Subscription consumer = other().subscribe(config, this::see);
     await().until(() -> consumer.health().contains("one-0: claiming"));
     cluster.moveLeader("one", 0, 2);
     await().until(() -> committed("one", 0) == 4);
     assertThat(seen).isEqualTo(numbers(2, 2));
   }
 
-  // ------------------------------------------------------------------------------ new partitions
+  // New partitions
 
   @Test
   void latestStartReadsAllRecordsOfPartitionsAddedUnderLoad() {
     produce("t", 0, 0, 5);
-    Consumer consumer =
-        client.consumer(config("t").withStart(OffsetSpec.latest()).withWorkers(4), this::see);
+    Subscription consumer =
+        client.subscribe(config("t").start(OffsetSpec.latest()).workers(4).build(), this::see);
     await().until(() -> consumer.assignment().size() == 6);
     List<String> sent = new ArrayList<>();
     for (int round = 0; round < 5; round++) {
@@ -347,7 +348,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
   void newPartitionStartsAtTheBeginningAfterARejectedClaim() {
-    Consumer consumer = client.consumer(config("one").withStart(OffsetSpec.latest()), this::see);
+    Subscription consumer = client.subscribe(config("one").start(OffsetSpec.latest()).build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     AtomicBoolean refused = new AtomicBoolean();
     cluster.script(

@@ -91,7 +91,7 @@ class CommandLineTest {
             "group reset g --to-latest", "--topic TOPIC is missing: Whose offsets are set"),
         Arguments.of("dlq redrive t --rate Infinity", "--rate 'Infinity' is not a finite number"),
         Arguments.of(
-            "group reset g --topic t --to-time +1000000000-12-31T00:00:00Z", "is no time; write"),
+            "group reset g --topic t --to-time +1000000000-12-31T00:00:00Z", "is not a valid time"),
         Arguments.of("partition reassign t --brokers ,", "--brokers names none"),
         Arguments.of("partition reassign t --brokers 1,2,1", "--brokers 1, 2, 1 names a broker"),
         Arguments.of("partition reassign t --brokers 1,x", "--brokers 'x' is not a whole number"),

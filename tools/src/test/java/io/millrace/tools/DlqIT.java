@@ -1,5 +1,7 @@
 package io.millrace.tools;
 
+import io.millrace.client.consumer.Subscription;
+
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -13,7 +15,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -67,16 +68,16 @@ class DlqIT {
     }
   }
 
-  private static Consumer consumer(String topic, RecordHandler handler) {
-    return client.consumer(
-        ConsumerConfig.of("g", topic)
-            .withWorkers(4)
-            .withFailurePolicy(FailurePolicy.then(FailurePolicy.Action.DEAD_LETTER)),
+  private static Subscription consumer(String topic, RecordHandler<byte[], byte[]> handler) {
+    return client.subscribe(
+        ConsumerConfig.builder("g", topic)
+            .workers(4)
+            .failurePolicy(FailurePolicy.builder().build()).build(),
         handler);
   }
 
   private static void kill(String topic, int records) {
-    Consumer failing =
+    Subscription failing =
         consumer(
             topic,
             record -> {
@@ -111,7 +112,7 @@ class DlqIT {
         .doesNotContain(DeadLetters.PROGRESS_GROUP);
 
     List<String> seen = Collections.synchronizedList(new ArrayList<>());
-    Consumer working =
+    Subscription working =
         consumer(
             "orders",
             record -> seen.add(new String(record.key(), UTF_8) + " " + new String(record.value())));
@@ -169,17 +170,16 @@ class DlqIT {
             .getAsString();
     String first = "bills/" + partition + "/0";
     CountDownLatch release = new CountDownLatch(1);
-    Consumer slow =
-        client.consumer(
-            ConsumerConfig.of("slow", "bills").withWorkers(1).withPrefetch(Prefetch.of(2)),
+    Subscription slow =
+        client.subscribe(
+            ConsumerConfig.builder("slow", "bills").workers(1).prefetch(Prefetch.of(2)).build(),
             record -> release.await());
-    Consumer failing =
-        client.consumer(
-            ConsumerConfig.of("failing", "bills")
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(RetryInPlace.none())
-                        .withRetryDelaysMillis(List.of(3_600_000L))),
+    Subscription failing =
+        client.subscribe(
+            ConsumerConfig.builder("failing", "bills")
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(1)
+                        .retryTopics(Duration.ofSeconds(3600)).build()).build(),
             record -> {
               if (record.offset() == 1) {
                 throw new PermanentFailureException("poison");
@@ -269,7 +269,7 @@ class DlqIT {
   void redriveStopsWhenRecordsFailAgain() {
     send("payments", 200, 10);
     kill("payments", 200);
-    Consumer failing =
+    Subscription failing =
         consumer(
             "payments",
             record -> {

@@ -1,5 +1,7 @@
 package io.millrace.tools;
 
+import io.millrace.client.consumer.Subscription;
+
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -56,9 +58,9 @@ class GroupCommandIT {
     AtomicInteger handled = new AtomicInteger();
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)))) {
-      Consumer consumer =
-          client.consumer(
-              ConsumerConfig.of("billing", "orders").withStart(OffsetSpec.earliest()),
+      Subscription consumer =
+          client.subscribe(
+              ConsumerConfig.builder("billing", "orders").start(OffsetSpec.earliest()).build(),
               record -> handled.incrementAndGet());
       try (consumer) {
         await()
@@ -139,13 +141,13 @@ class GroupCommandIT {
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     FailurePolicy policy =
-        new FailurePolicy().withCircuitBreaker(new CircuitBreaker(2, 0.8, 1_000, 1));
+        FailurePolicy.builder().circuitBreaker(new CircuitBreaker(2, 0.8, Duration.ofSeconds(1), 1)).build();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)));
-        Consumer consumer =
-            client.consumer(
-                ConsumerConfig.of("stuck", "stuck")
-                    .withStart(OffsetSpec.earliest())
-                    .withFailurePolicy(policy),
+        Subscription consumer =
+            client.subscribe(
+                ConsumerConfig.builder("stuck", "stuck")
+                    .start(OffsetSpec.earliest())
+                    .failurePolicy(policy).build(),
                 record -> {
                   throw new RetryableFailureException("the database is gone");
                 })) {
@@ -154,7 +156,7 @@ class GroupCommandIT {
           .untilAsserted(
               () ->
                   assertThat(cluster.succeed("group", "why", "stuck").out())
-                      .contains("almost everything fails", "the database is gone"));
+                      .contains("the circuit breaker is open", "the database is gone"));
       assertThat(cluster.succeed("where", "stuck/0/3").out()).contains("the database is gone");
       assertThat(consumer.stats().handled()).isZero();
     }

@@ -1,5 +1,7 @@
 package io.millrace.embedded;
 
+import io.millrace.client.consumer.Subscription;
+
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -58,12 +60,12 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     }
     ConsumerConfig config =
         config()
-            .withPrefetch(100)
-            .withWorkers(8)
-            .withFailurePolicy(FailurePolicy.then(Action.PAUSE_KEY));
+            .prefetch(100)
+            .workers(8)
+            .failurePolicy(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build()).build();
     MillraceClient dying = newClient();
-    Consumer consumer =
-        dying.consumer(
+    Subscription consumer =
+        dying.subscribe(
             config,
             record -> {
               if (value(record).startsWith("bad")) {
@@ -76,7 +78,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     assertThat(consumer.stats().failed()).isEqualTo(1);
     assertThat(consumer.health())
         .contains("key 'bad' of " + topic + " is paused")
-        .doesNotContain("no more gaps");
+        .doesNotContain("commit gaps");
     await().until(() -> pausedRecords(consumer) == bad.size());
     // The note also reaches `group describe`.
     await().atMost(LONG).until(() -> !pausedNotes().isEmpty());
@@ -86,18 +88,18 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     assertThat(note.getSinceMillis()).isPositive();
     assertThat(note.getText()).contains("key paused").contains("poison");
 
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
     ClientDeath.of(dying);
     List<String> again = Collections.synchronizedList(new ArrayList<>());
-    Consumer next = client.consumer(config, record -> again.add(value(record)));
+    Subscription next = client.subscribe(config, record -> again.add(value(record)));
     await().atMost(LONG).until(() -> again.size() == bad.size());
     produce(LATER, 5, 5);
     await().atMost(LONG).until(() -> again.size() == bad.size() + 5);
     assertThat(again.subList(0, bad.size())).isEqualTo(bad);
-    assertThat(next.commit(5_000)).isTrue();
+    next.commit(Duration.ofSeconds(5));
   }
 
-  private static int pausedRecords(Consumer consumer) {
+  private static int pausedRecords(Subscription consumer) {
     List<PausedKey> paused = consumer.pausedKeys();
     return paused.isEmpty() ? 0 : paused.get(0).records();
   }
@@ -124,9 +126,9 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     }
     AtomicInteger inside = new AtomicInteger();
     AtomicInteger most = new AtomicInteger();
-    Consumer consumer =
-        client.consumer(
-            config().withPrefetch(1).withWorkers(4),
+    Subscription consumer =
+        client.subscribe(
+            config().prefetch(1).workers(4).build(),
             record -> {
               most.accumulateAndGet(inside.incrementAndGet(), Math::max);
               Thread.yield();
@@ -143,12 +145,12 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   void latestStartReadsAllRecordsOfTopicsCreatedUnderLoad() throws Exception {
     createTopic(3);
     produce(0, 30, 30);
-    Consumer consumer =
-        client.consumer(
-            ConsumerConfig.ofPatterns(group, topic + "*")
-                .withStart(OffsetSpec.latest())
-                .withTimes(config().times())
-                .withWorkers(4),
+    Subscription consumer =
+        client.subscribe(
+            ConsumerConfig.builder(group).patterns(topic + "*")
+                .start(OffsetSpec.latest())
+                .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10))
+                .workers(4).build(),
             this::see);
     await().atMost(LONG).until(() -> consumer.assignment().size() == 3);
     List<String> sent = new ArrayList<>();
@@ -178,9 +180,9 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     await().pollDelay(Duration.ofMillis(20)).until(() -> true);
     Instant between = Instant.now();
     produce(60, 40, 40);
-    Consumer consumer = client.consumer(config(), this::see);
+    Subscription consumer = client.subscribe(config().build(), this::see);
     await().atMost(LONG).until(() -> seen.size() == 100);
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
     Map<?, Long> places = consumer.seek(consumer.assignment(), OffsetSpec.atTime(between));
     assertThat(places.values().stream().mapToLong(p -> p).sum()).isEqualTo(60);
     await().atMost(LONG).until(() -> seen.size() == 140);
@@ -189,11 +191,11 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
       later.add("v" + i);
     }
     assertThat(seen.subList(100, 140)).containsExactlyInAnyOrderElementsOf(later);
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
 
     List<String> started = Collections.synchronizedList(new ArrayList<>());
-    client.consumer(
-        ConsumerConfig.of(group + "-later", topic).withStart(OffsetSpec.atTime(between)),
+    client.subscribe(
+        ConsumerConfig.builder(group + "-later", topic).start(OffsetSpec.atTime(between)).build(),
         record -> started.add(value(record)));
     await().atMost(LONG).until(() -> started.size() == 40);
     assertThat(started).containsExactlyInAnyOrderElementsOf(later);
@@ -204,18 +206,17 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     createTopic(3);
     produce(0, 90, 9);
     Set<String> failed = ConcurrentHashMap.newKeySet();
-    try (Consumer consumer =
+    try (Subscription consumer =
         client.consumer(
             config()
-                .withPrefetch(20)
-                .withFailurePolicy(
-                    FailurePolicy.then(Action.DEAD_LETTER)
-                        .withInPlace(config().failurePolicy().inPlace().withDelays(5, 10))))) {
+                .prefetch(20)
+                .failurePolicy(FailurePolicy.builder()
+                        .backoff(Duration.ofMillis(5), Duration.ofMillis(10)).build()).build())) {
       await()
           .atMost(LONG)
           .until(
               () -> {
-                for (var record : consumer.poll(100)) {
+                for (var record : consumer.poll(Duration.ofMillis(100))) {
                   if (!consumer.isCurrent(record)) {
                     continue;
                   }
@@ -227,7 +228,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
                 }
                 return seen.size() == 90;
               });
-      assertThat(consumer.commit(5_000)).isTrue();
+      consumer.commit(Duration.ofSeconds(5));
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(20);
       assertThat(consumer.stats().deadLetters()).isZero();
     }

@@ -8,7 +8,6 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.MemberTimes;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
@@ -76,12 +75,11 @@ abstract class ConsumerGroupFixture {
     client.admin().createTopic(TopicSpec.of(topic, partitions, 3)).get(30, TimeUnit.SECONDS);
   }
 
-  ConsumerConfig config() {
-    return ConsumerConfig.of(group, topic)
-        .withTimes(
-            new MemberTimes()
-                .withSessionTimeoutMillis(SESSION_MILLIS)
-                .withCommitIntervalMillis(20));
+  ConsumerConfig.Builder config() {
+    return ConsumerConfig.builder(group, topic)
+        
+                .sessionTimeout(Duration.ofMillis(SESSION_MILLIS))
+                .commitInterval(Duration.ofMillis(20));
   }
 
   void produce(int from, int count, int keys) {

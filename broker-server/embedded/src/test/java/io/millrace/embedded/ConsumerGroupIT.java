@@ -1,5 +1,7 @@
 package io.millrace.embedded;
 
+import io.millrace.client.consumer.Subscription;
+
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -13,7 +15,6 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
-import io.millrace.client.consumer.RetryInPlace;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
@@ -36,7 +37,7 @@ import org.junit.jupiter.api.Test;
 /** Tests consumer groups against real brokers. */
 class ConsumerGroupIT extends ConsumerGroupFixture {
 
-  // ------------------------------------------------------------------------------ membership
+  // Membership
 
   @Test
   void handlerSlowerThanTheSessionTimeoutCausesNoRebalance() throws Exception {
@@ -45,9 +46,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     List<String> assignments = Collections.synchronizedList(new ArrayList<>());
     ConsumerConfig config =
         config()
-            .withWorkers(4)
-            .withListener(
-                new io.millrace.client.consumer.RebalanceListener() {
+            .workers(4)
+            .rebalanceListener(new io.millrace.client.consumer.RebalanceListener() {
                   @Override
                   public void onAssigned(TopicPartition partition, long offset) {
                     assignments.add("+" + partition);
@@ -62,9 +62,9 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
                   public void onLost(TopicPartition partition) {
                     assignments.add("!" + partition);
                   }
-                });
-    Consumer consumer =
-        client.consumer(
+                }).build();
+    Subscription consumer =
+        client.subscribe(
             config,
             record -> {
               LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(3 * SESSION_MILLIS));
@@ -73,7 +73,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> seen.size() == 4);
     assertThat(seen).containsExactlyInAnyOrder("v0", "v1", "v2", "v3");
     assertThat(assignments).containsExactlyInAnyOrder("+" + topic + "-0", "+" + topic + "-1");
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
   }
 
   @Test
@@ -82,9 +82,9 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     Map<Integer, Long> last = new ConcurrentHashMap<>();
     Map<Integer, Long> longest = new ConcurrentHashMap<>();
     Set<Integer> stays = ConcurrentHashMap.newKeySet();
-    Consumer survivor =
-        client.consumer(
-            config().withWorkers(4),
+    Subscription survivor =
+        client.subscribe(
+            config().workers(4).build(),
             record -> {
               see(record);
               long now = System.nanoTime();
@@ -94,7 +94,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
               }
             });
     MillraceClient dying = newClient();
-    Consumer second = dying.consumer(config().withWorkers(4), this::see);
+    Subscription second = dying.subscribe(config().workers(4).build(), this::see);
     await()
         .atMost(LONG)
         .until(() -> survivor.assignment().size() == 3 && second.assignment().size() == 3);
@@ -140,14 +140,14 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     createTopic(3);
     produce(0, 1, 1);
     // Warm up the brokers and the JVM with another group.
-    Consumer warm = client.consumer(ConsumerConfig.of(group + "-warm", topic), this::see);
+    Subscription warm = client.subscribe(ConsumerConfig.builder(group + "-warm", topic).build(), this::see);
     await().atMost(LONG).until(() -> seen.size() == 1);
     List<Long> millis = new ArrayList<>();
     for (int i = 0; i < 5; i++) {
       CountDownLatch first = new CountDownLatch(1);
       long start = System.nanoTime();
-      Consumer consumer =
-          client.consumer(ConsumerConfig.of(group + "-" + i, topic), r -> first.countDown());
+      Subscription consumer =
+          client.subscribe(ConsumerConfig.builder(group + "-" + i, topic).build(), r -> first.countDown());
       assertThat(first.await(20, TimeUnit.SECONDS)).isTrue();
       millis.add(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start));
       consumer.close();
@@ -157,7 +157,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     warm.close();
   }
 
-  // ------------------------------------------------------------------------------ ack modes
+  // Ack modes
 
   @Test
   void crashBeforeCommitRedelivers() throws Exception {
@@ -165,15 +165,15 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     produce(0, 3, 3);
     MillraceClient dying = newClient();
     CountDownLatch handled = new CountDownLatch(3);
-    dying.consumer(
-        config().withTimes(config().times().withCommitIntervalMillis(60_000)),
+    dying.subscribe(
+        config().commitInterval(Duration.ofSeconds(60)).build(),
         record -> {
           see(record);
           handled.countDown();
         });
     assertThat(handled.await(20, TimeUnit.SECONDS)).isTrue();
     ClientDeath.of(dying);
-    client.consumer(config(), this::see);
+    client.subscribe(config().build(), this::see);
     await().atMost(LONG).until(() -> seen.size() == 6);
     assertThat(seen.subList(3, 6)).containsExactlyInAnyOrder("v0", "v1", "v2");
   }
@@ -184,8 +184,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     produce(0, 5, 5);
     MillraceClient dying = newClient();
     CountDownLatch dead = new CountDownLatch(1);
-    dying.consumer(
-        config().withAckMode(AckMode.AT_MOST_ONCE),
+    dying.subscribe(
+        config().ackMode(AckMode.AT_MOST_ONCE).build(),
         record -> {
           see(record);
           dead.await();
@@ -193,26 +193,25 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> seen.size() == 1);
     ClientDeath.of(dying);
     produce(5, 5, 5);
-    client.consumer(config().withAckMode(AckMode.AT_MOST_ONCE), this::see);
+    client.subscribe(config().ackMode(AckMode.AT_MOST_ONCE).build(), this::see);
     await().atMost(LONG).until(() -> seen.containsAll(List.of("v5", "v6", "v7", "v8", "v9")));
     assertThat(seen).doesNotHaveDuplicates();
     dead.countDown();
   }
 
-  // ------------------------------------------------------------------------------ failures
+  // Failures
 
   @Test
   void poisonRecordPassesThroughRetryTopicsWhileOthersContinue() throws Exception {
     createTopic(3);
     produce(0, 300, 100);
-    Consumer consumer =
-        client.consumer(
+    Subscription consumer =
+        client.subscribe(
             config()
-                .withWorkers(4)
-                .withFailurePolicy(
-                    new FailurePolicy()
-                        .withInPlace(new RetryInPlace().withTries(2).withDelays(5, 10))
-                        .withRetryDelaysMillis(List.of(200L, 400L))),
+                .workers(4)
+                .failurePolicy(FailurePolicy.builder()
+                        .maxAttempts(2).backoff(Duration.ofMillis(5), Duration.ofMillis(10))
+                        .retryTopics(Duration.ofMillis(200), Duration.ofMillis(400)).build()).build(),
             record -> {
               if (value(record).equals("v7")) {
                 throw new RetryableFailureException("poison");
@@ -231,16 +230,16 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     assertThat(headers.originTopic()).isEqualTo(topic);
     assertThat(headers.lastFailureMillis() - headers.firstFailureMillis())
         .isGreaterThanOrEqualTo(600);
-    assertThat(consumer.commit(5_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(5));
   }
 
   @Test
   void quarantineDeadLettersTheKeyInOrder() throws Exception {
     createTopic(1);
     produce(0, 40, 4);
-    Consumer consumer =
-        client.consumer(
-            config().withWorkers(4).withFailurePolicy(FailurePolicy.then(Action.QUARANTINE_KEY)),
+    Subscription consumer =
+        client.subscribe(
+            config().workers(4).failurePolicy(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build()).build(),
             record -> {
               if (value(record).equals("v2")) {
                 throw new PermanentFailureException("poison");
@@ -256,12 +255,12 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
         .containsExactly("v2", "v6", "v10", "v14", "v18", "v22", "v26", "v30", "v34", "v38");
   }
 
-  // ------------------------------------------------------------------------------ brokers
+  // Brokers
 
   @Test
   void brokerRestartsCauseNoLossOrDuplicates() throws Exception {
     createTopic(6);
-    Consumer consumer = client.consumer(config().withWorkers(4), this::see);
+    Subscription consumer = client.subscribe(config().workers(4).build(), this::see);
     AtomicBoolean stop = new AtomicBoolean();
     Thread load = new Thread(() -> load(stop));
     load.start();
@@ -283,7 +282,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
             .mapToLong(o -> o.offset())
             .sum();
     await().atMost(LONG).until(() -> seen.size() >= end);
-    assertThat(consumer.commit(10_000)).isTrue();
+    consumer.commit(Duration.ofSeconds(10));
     assertThat(new HashSet<>(seen)).hasSize((int) end);
     assertThat(seen).hasSize((int) end);
     assertThat(consumer.stats().staleResults()).isZero();

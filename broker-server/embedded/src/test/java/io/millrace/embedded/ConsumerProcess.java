@@ -1,11 +1,12 @@
 package io.millrace.embedded;
 
+import java.time.Duration;
+
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.MemberTimes;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -23,13 +24,12 @@ public final class ConsumerProcess {
     AtomicInteger handled = new AtomicInteger();
     CountDownLatch never = new CountDownLatch(1);
     MillraceClient client = MillraceClient.connect(args[0].split(","));
-    client.consumer(
-        ConsumerConfig.of(args[2], args[1])
-            .withAckMode(AckMode.valueOf(args[3]))
-            .withTimes(
-                new MemberTimes()
-                    .withSessionTimeoutMillis(ConsumerGroupFixture.SESSION_MILLIS)
-                    .withCommitIntervalMillis(Integer.parseInt(args[4]))),
+    client.subscribe(
+        ConsumerConfig.builder(args[2], args[1])
+            .ackMode(AckMode.valueOf(args[3]))
+            
+                    .sessionTimeout(Duration.ofMillis(ConsumerGroupFixture.SESSION_MILLIS))
+                    .commitInterval(Duration.ofMillis(Integer.parseInt(args[4]))).build(),
         record -> {
           System.out.println(new String(record.value(), UTF_8));
           System.out.flush();

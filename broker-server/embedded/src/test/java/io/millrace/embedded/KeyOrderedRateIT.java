@@ -1,5 +1,7 @@
 package io.millrace.embedded;
 
+import io.millrace.client.consumer.Subscription;
+
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -68,9 +70,9 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
       }
     }
     double bare = bare();
-    Consumer consumer =
-        client.consumer(
-            ConsumerConfig.of(group, topic).withWorkers(WORKERS).withPrefetch(PREFETCH),
+    Subscription consumer =
+        client.subscribe(
+            ConsumerConfig.builder(group, topic).workers(WORKERS).prefetch(PREFETCH).build(),
             this::handle);
     await().atMost(Duration.ofSeconds(60 + 10L * SECONDS)).until(() -> handled.get() == records);
     double rate = MEASURED * 1e9 / (lastNanos.get() - firstNanos.get());

@@ -1,5 +1,8 @@
 package io.millrace.embedded;
 
+import java.time.Duration;
+import io.millrace.client.consumer.Subscription;
+
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -65,10 +68,10 @@ class KilledConsumerIT extends ConsumerGroupFixture {
     produce(0, 5, 1);
     assertThat(killAfter(start(AckMode.AT_LEAST_ONCE, 60_000, 3), 3))
         .containsExactly("v0", "v1", "v2");
-    Consumer next = client.consumer(config(), this::see);
+    Subscription next = client.subscribe(config().build(), this::see);
     await().atMost(LONG).until(() -> seen.size() == 5);
     assertThat(seen).containsExactly("v0", "v1", "v2", "v3", "v4");
-    assertThat(next.commit(5_000)).isTrue();
+    next.commit(Duration.ofSeconds(5));
   }
 
   @Test
@@ -78,7 +81,7 @@ class KilledConsumerIT extends ConsumerGroupFixture {
     List<String> handled = killAfter(start(AckMode.AT_MOST_ONCE, 20, 3), 3);
     assertThat(handled).containsExactly("v0", "v1", "v2");
     produce(5, 5, 1);
-    client.consumer(config().withAckMode(AckMode.AT_MOST_ONCE), this::see);
+    client.subscribe(config().ackMode(AckMode.AT_MOST_ONCE).build(), this::see);
     await().atMost(LONG).until(() -> seen.contains("v9"));
     assertThat(seen)
         .doesNotHaveDuplicates()

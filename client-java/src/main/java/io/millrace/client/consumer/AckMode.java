@@ -1,17 +1,17 @@
 package io.millrace.client.consumer;
 
-/** When a record counts as processed by its group. */
+/** Determines when a record counts as processed, and therefore the delivery guarantee. */
 public enum AckMode {
   /**
-   * Before it is handed over, and stored as such: it never comes again, and is lost to the group
-   * when the application dies with it. Failures are not retried.
+   * The record is committed before it is delivered. It is never redelivered or retried, so a crash
+   * can leave it unprocessed.
    */
   AT_MOST_ONCE,
   /**
-   * After it was handled: the handler returned, or the next poll began. It comes again when the
-   * application dies in between.
+   * The record is acknowledged when the handler returns or the next poll starts. It is redelivered
+   * if the application crashes before the next commit.
    */
   AT_LEAST_ONCE,
-  /** When the application calls {@link Consumer#ack}. */
+  /** The application acknowledges each record with {@link GroupMember#ack}. */
   MANUAL
 }

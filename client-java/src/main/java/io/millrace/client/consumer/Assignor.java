@@ -1,18 +1,11 @@
 package io.millrace.client.consumer;
 
-import java.util.Locale;
-
-/** How partitions are divided among the members of a group. */
+/** The strategy that the coordinator uses to divide partitions among the members of a group. */
 public enum Assignor {
-  /** Evenly, and as few as possible move when members come and go. */
+  /** Balances the partitions and moves as few as possible in a rebalance (KIP-54). */
   STICKY,
-  /** Per topic, consecutive partitions: equal numbers of different topics meet at one member. */
+  /** Assigns consecutive partitions of each topic, which keeps co-partitioned topics together. */
   RANGE,
-  /** Evenly, without regard to who holds what now. */
-  UNIFORM;
-
-  /** As on the wire. */
-  public String wireName() {
-    return name().toLowerCase(Locale.ROOT);
-  }
+  /** Balances the partitions without regard to their current owners. */
+  UNIFORM
 }

@@ -1,37 +1,31 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
+import java.time.Duration;
 
 /**
- * When a handler is left alone for a while because almost everything fails: then what it depends on
- * is down, and records are better off waiting than being tried. In poll style a call is a record
- * that poll returns, and what became of it. Permanent failures do not count.
+ * Suspends delivery when most records fail, which usually means that a dependency is down.
+ * Permanent failures are not counted. The pattern is from Nygard, <i>Release It!</i>
  *
- * @param calls so many of the last calls are looked at; none is judged before so many were made
- * @param failureShare it opens when at least this share of them failed; above 1 = never
- * @param openMillis how long no call is made then
- * @param trials then so many calls are made; it opens again when that share of them fails too, and
- *     closes otherwise
+ * @param windowSize the number of recent attempts to evaluate; the breaker stays closed until the
+ *     window is full
+ * @param failureRatio the fraction of failed attempts that opens the breaker
+ * @param openDuration how long delivery is suspended
+ * @param trials the number of attempts made after that; the breaker reopens if {@code failureRatio}
+ *     of them fail, and closes otherwise
  */
-public record CircuitBreaker(int calls, double failureShare, long openMillis, int trials) {
+public record CircuitBreaker(int windowSize, double failureRatio, Duration openDuration, int trials) {
 
-  public static final int DEFAULT_CALLS = 50;
-  public static final double DEFAULT_FAILURE_SHARE = 0.8;
-  public static final long DEFAULT_OPEN_MILLIS = 5_000;
-  public static final int DEFAULT_TRIALS = 3;
+  /** Opens for 5 seconds when 80% of the last 50 attempts have failed. */
+  public static final CircuitBreaker DEFAULT = new CircuitBreaker(50, 0.8, Duration.ofSeconds(5), 3);
+
+  /** Never opens, because its failure ratio cannot be reached. */
+  public static final CircuitBreaker DISABLED = new CircuitBreaker(50, 2, Duration.ofSeconds(5), 3);
 
   public CircuitBreaker {
-    Checks.between("calls", calls, 1, 100_000);
-    Checks.notNegative("failureShare", failureShare);
-    Checks.between("openMillis", openMillis, 1, 3_600_000);
+    Checks.between("windowSize", windowSize, 1, 100_000);
+    Checks.notNegative("failureRatio", failureRatio);
+    Checks.between("openDuration", openDuration, Duration.ofMillis(1), Duration.ofHours(1));
     Checks.between("trials", trials, 1, 1_000);
-  }
-
-  public CircuitBreaker() {
-    this(DEFAULT_CALLS, DEFAULT_FAILURE_SHARE, DEFAULT_OPEN_MILLIS, DEFAULT_TRIALS);
-  }
-
-  public static CircuitBreaker never() {
-    return new CircuitBreaker(DEFAULT_CALLS, 2, DEFAULT_OPEN_MILLIS, DEFAULT_TRIALS);
   }
 }

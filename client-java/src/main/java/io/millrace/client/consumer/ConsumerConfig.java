@@ -1,247 +1,311 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.admin.OffsetSpec;
+import java.util.ArrayList;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
+import java.time.Duration;
+import io.millrace.client.errors.ErrorListener;
 import java.util.List;
+import io.millrace.client.admin.OffsetSpec;
+import java.util.Properties;
+import io.millrace.client.errors.UnknownTopicException;
 
 /**
- * Settings of a {@link Consumer}.
+ * The immutable configuration of a {@link Consumer} or {@link Subscription}. The {@link Builder}
+ * documents each setting and its default.
  *
- * @param group its name; consumers of the same group share the partitions of their topics
- * @param topics by name, whether they exist yet or not
- * @param patterns of topic names: {@code *} is any characters, {@code ?} one. Retry and dead-letter
- *     topics never match
- * @param instance of a static member: the same name over restarts, so that a restart within the
- *     session timeout moves no partition; empty = none
- * @param workers threads that call the handler, together for all partitions; without a handler they
- *     do not exist
- * @param start where the group starts in a partition without a committed offset: at its beginning,
- *     its end, or a time. Partitions that are newer than the group start at their beginning in any
- *     case
- * @param onLost what to do when retention took records before they were processed
- * @param listener told about assignments
+ * <pre>{@code
+ * ConsumerConfig config =
+ *     ConsumerConfig.builder("billing", "orders").workers(16).start(OffsetSpec.latest()).build();
+ * }</pre>
  */
-public record ConsumerConfig(
-    String group,
-    List<String> topics,
-    List<String> patterns,
-    String instance,
-    Assignor assignor,
-    AckMode ackMode,
-    Ordering ordering,
-    int workers,
-    Prefetch prefetch,
-    OffsetSpec start,
-    DataLossPolicy onLost,
-    MemberTimes times,
-    FailurePolicy failurePolicy,
-    RebalanceListener listener) {
+public final class ConsumerConfig {
 
-  /** Of retry and dead-letter topics, for names that are made of topic and group. */
-  private static final int LONGEST_SUFFIX = 9;
+  /** The limit on topic plus group name that keeps retry and dead-letter topic names legal. */
+  private static final int MAX_COMBINED_NAME_LENGTH = 239;
 
-  /** Names and patterns; a broker takes so many in a heartbeat, with their retry topics. */
+  /** The number of topics and patterns that fit in a heartbeat along with their retry topics. */
   private static final int MAX_SUBSCRIBED = 499;
 
-  private static final RebalanceListener NOBODY = new RebalanceListener() {};
+  private final String group;
+  private final List<String> topics;
+  private final List<String> patterns;
+  private final String instanceId;
+  private final Assignor assignor;
+  private final AckMode ackMode;
+  private final Ordering ordering;
+  private final int workers;
+  private final Prefetch prefetch;
+  private final OffsetSpec start;
+  private final DataLossPolicy dataLossPolicy;
+  private final Duration sessionTimeout;
+  private final Duration releaseTimeout;
+  private final Duration commitInterval;
+  private final Duration handlerTimeout;
+  private final boolean leaveOnHandlerTimeout;
+  private final FailurePolicy failurePolicy;
+  private final RebalanceListener rebalanceListener;
+  private final ErrorListener errorListener;
 
-  public ConsumerConfig {
-    Checks.groupName(group);
-    topics = List.copyOf(Checks.notNull("topics", topics));
-    patterns = List.copyOf(Checks.notNull("patterns", patterns));
-    if (topics.isEmpty() && patterns.isEmpty()) {
-      throw new IllegalArgumentException(
-          "group '" + group + "' subscribes to nothing; name a topic or a pattern");
-    }
-    if (topics.size() + patterns.size() > MAX_SUBSCRIBED) {
-      throw new IllegalArgumentException(
-          "group '"
-              + group
-              + "' subscribes to "
-              + (topics.size() + patterns.size())
-              + " names and patterns, more than "
-              + MAX_SUBSCRIBED
-              + "; use a pattern for several topics");
-    }
-    for (String topic : topics) {
-      Checks.topicName(topic);
-      checkLength(topic, group);
-    }
-    for (String pattern : patterns) {
-      checkLength(pattern, group);
-    }
-    Checks.notNull("instance", instance);
-    Checks.notNull("assignor", assignor);
-    Checks.notNull("ackMode", ackMode);
-    Checks.notNull("ordering", ordering);
-    Checks.between("workers", workers, 1, 10_000);
-    Checks.notNull("prefetch", prefetch);
-    Checks.notNull("start", start);
-    Checks.notNull("onLost", onLost);
-    Checks.notNull("times", times);
-    Checks.notNull("failurePolicy", failurePolicy);
-    Checks.notNull("listener", listener);
+  private ConsumerConfig(Builder builder) {
+group = builder.group;
+topics = builder.topics;
+patterns = builder.patterns;
+instanceId = builder.instanceId;
+assignor = builder.assignor;
+ackMode = builder.ackMode;
+ordering = builder.ordering;
+workers = builder.workers;
+prefetch = builder.prefetch;
+start = builder.start;
+dataLossPolicy = builder.dataLossPolicy;
+sessionTimeout = builder.sessionTimeout;
+releaseTimeout = builder.releaseTimeout;
+commitInterval = builder.commitInterval;
+handlerTimeout = builder.handlerTimeout;
+leaveOnHandlerTimeout = builder.leaveOnHandlerTimeout;
+failurePolicy = builder.failurePolicy;
+rebalanceListener = builder.rebalanceListener;
+errorListener = builder.errorListener;
+}
+
+  /**
+   * Returns a builder for a member of {@code group}. A topic that does not exist is reported, and
+   * is consumed once it has been created.
+   */
+  public static Builder builder(String group, String... topics) {
+    return new Builder(group, List.of(topics));
   }
 
-  private static void checkLength(String topicOrPattern, String group) {
-    if (topicOrPattern.length() + group.length() + LONGEST_SUFFIX + 1 > Checks.MAX_TOPIC_NAME) {
-      throw new IllegalArgumentException(
-          "the names of topic '"
-              + topicOrPattern
-              + "' and group '"
-              + group
-              + "' are too long together to name a dead-letter topic; use at most "
-              + (Checks.MAX_TOPIC_NAME - LONGEST_SUFFIX - 1)
-              + " characters");
-    }
+  /**
+   * Returns a builder initialized from properties. {@code group.id} and at least one of the comma-separated lists {@code topics} and {@code topic.patterns} are required. Unknown keys are ignored.
+   *
+   * <ul>
+   * <li>As in Kafka: {@code group.instance.id}, {@code group.remote.assignor}, {@code auto.offset.reset} (earliest or latest), {@code session.timeout.ms} and {@code auto.commit.interval.ms}.
+   * <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code data.loss.policy}, {@code release.timeout.ms} and {@code handler.timeout.ms}.
+   * <li>For the {@link FailurePolicy}: {@code failure.max.attempts} and {@code failure.final.action}.
+   * <li>The keys of {@link Prefetch}.
+   * </ul>
+   */
+  public static Builder builder(Properties properties) {
+    ConfigProperties source = new ConfigProperties(properties);
+    List<String> topics = new ArrayList<>();
+    source.list("topics", topics::addAll);
+    Builder builder = new Builder(source.required("group.id"), List.copyOf(topics));
+    FailurePolicy.Builder policy = FailurePolicy.builder();
+    source.list("topic.patterns", patterns -> builder.patterns = patterns)
+      .string("group.instance.id", builder::instanceId)
+      .enumValue("group.remote.assignor", Assignor.class, builder::assignor)
+      .string("auto.offset.reset", value -> builder.start(parseStart(value)))
+      .millis("session.timeout.ms", builder::sessionTimeout)
+      .millis("auto.commit.interval.ms", builder::commitInterval)
+      .enumValue("ack.mode", AckMode.class, builder::ackMode)
+      .enumValue("ordering", Ordering.class, builder::ordering)
+      .integer("workers", builder::workers)
+      .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
+      .millis("release.timeout.ms", builder::releaseTimeout)
+      .millis("handler.timeout.ms", builder::handlerTimeout)
+      .integer("failure.max.attempts", policy::maxAttempts)
+      .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
+    return builder.prefetch(Prefetch.from(source)).failurePolicy(policy.build());
   }
 
-  /** At-least-once, in the order of keys, one worker, from the beginning. */
-  public static ConsumerConfig of(String group, String... topics) {
-    return of(group, List.of(topics), List.of());
+  /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */
+  public static ConsumerConfig from(Properties properties) { return builder(properties).build(); }
+
+  private static OffsetSpec parseStart(String value) {
+    return switch (value) {
+      case "earliest" -> OffsetSpec.earliest();
+      case "latest" -> OffsetSpec.latest();
+      default -> throw new IllegalArgumentException("auto.offset.reset is '" + value + "'; set it to earliest or latest");
+    };
   }
 
-  /** The same with topics found by patterns. */
-  public static ConsumerConfig ofPatterns(String group, String... patterns) {
-    return of(group, List.of(), List.of(patterns));
-  }
-
-  private static ConsumerConfig of(String group, List<String> topics, List<String> patterns) {
-    return new ConsumerConfig(
-        group,
-        topics,
-        patterns,
-        "",
-        Assignor.STICKY,
-        AckMode.AT_LEAST_ONCE,
-        Ordering.KEY,
-        1,
-        Prefetch.of(Prefetch.DEFAULT_RECORDS),
-        OffsetSpec.earliest(),
-        DataLossPolicy.SKIP,
-        new MemberTimes(),
-        new FailurePolicy(),
-        NOBODY);
-  }
-
-  /** Names a topic's dead letters of a group. */
+  /** Returns the name of a group's dead-letter topic for {@code topic}. */
   public static String deadLetterTopic(String topic, String group) {
     return topic + "." + group + ".dlq";
   }
 
-  /** Names a topic's n-th retry topic of a group, 1 = the first. */
+  /** Returns the name of a group's retry topic for {@code topic}. Stages start at 1. */
   public static String retryTopic(String topic, String group, int stage) {
     return topic + "." + group + ".retry-" + stage;
   }
 
-  public ConsumerConfig withPatterns(List<String> patterns) {
-    return with(draft -> draft.patterns = patterns);
-  }
+  public String group() { return group; }
 
-  public ConsumerConfig withInstance(String instance) {
-    return with(draft -> draft.instance = instance);
-  }
+public List<String> topics() { return topics; }
 
-  public ConsumerConfig withAssignor(Assignor assignor) {
-    return with(draft -> draft.assignor = assignor);
-  }
+public List<String> patterns() { return patterns; }
 
-  public ConsumerConfig withAckMode(AckMode ackMode) {
-    return with(draft -> draft.ackMode = ackMode);
-  }
+public String instanceId() { return instanceId; }
 
-  public ConsumerConfig withOrdering(Ordering ordering) {
-    return with(draft -> draft.ordering = ordering);
-  }
+public Assignor assignor() { return assignor; }
 
-  public ConsumerConfig withWorkers(int workers) {
-    return with(draft -> draft.workers = workers);
-  }
+public AckMode ackMode() { return ackMode; }
 
-  public ConsumerConfig withPrefetch(Prefetch prefetch) {
-    return with(draft -> draft.prefetch = prefetch);
-  }
+public Ordering ordering() { return ordering; }
 
-  public ConsumerConfig withPrefetch(int records) {
-    return withPrefetch(Prefetch.of(records));
-  }
+public int workers() { return workers; }
 
-  public ConsumerConfig withStart(OffsetSpec start) {
-    return with(draft -> draft.start = start);
-  }
+public Prefetch prefetch() { return prefetch; }
 
-  public ConsumerConfig withOnLost(DataLossPolicy onLost) {
-    return with(draft -> draft.onLost = onLost);
-  }
+public OffsetSpec start() { return start; }
 
-  public ConsumerConfig withTimes(MemberTimes times) {
-    return with(draft -> draft.times = times);
-  }
+public DataLossPolicy dataLossPolicy() { return dataLossPolicy; }
 
-  public ConsumerConfig withFailurePolicy(FailurePolicy failurePolicy) {
-    return with(draft -> draft.failurePolicy = failurePolicy);
-  }
+public Duration sessionTimeout() { return sessionTimeout; }
 
-  public ConsumerConfig withListener(RebalanceListener listener) {
-    return with(draft -> draft.listener = listener);
-  }
+public Duration releaseTimeout() { return releaseTimeout; }
 
-  private ConsumerConfig with(java.util.function.Consumer<Draft> change) {
-    Draft draft = new Draft(this);
-    change.accept(draft);
-    return draft.made();
-  }
+public Duration commitInterval() { return commitInterval; }
 
-  /** The settings while one of them is changed: the one place that repeats them all. */
-  private static final class Draft {
+public Duration handlerTimeout() { return handlerTimeout; }
+
+public boolean leaveOnHandlerTimeout() { return leaveOnHandlerTimeout; }
+
+public FailurePolicy failurePolicy() { return failurePolicy; }
+
+public RebalanceListener rebalanceListener() { return rebalanceListener; }
+
+public ErrorListener errorListener() { return errorListener; }
+
+
+  /** Builds a {@link ConsumerConfig}. Invalid values throw {@link IllegalArgumentException}. */
+  public static final class Builder {
     private final String group;
     private final List<String> topics;
-    private List<String> patterns;
-    private String instance;
-    private Assignor assignor;
-    private AckMode ackMode;
-    private Ordering ordering;
-    private int workers;
-    private Prefetch prefetch;
-    private OffsetSpec start;
-    private DataLossPolicy onLost;
-    private MemberTimes times;
-    private FailurePolicy failurePolicy;
-    private RebalanceListener listener;
+    private List<String> patterns = List.of();
+    private String instanceId = "";
+    private Assignor assignor = Assignor.STICKY;
+    private AckMode ackMode = AckMode.AT_LEAST_ONCE;
+    private Ordering ordering = Ordering.KEY;
+    private int workers = 1;
+    private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
+    private OffsetSpec start = OffsetSpec.earliest();
+    private DataLossPolicy dataLossPolicy = DataLossPolicy.SKIP;
+    private Duration sessionTimeout = Duration.ofSeconds(10);
+    private Duration releaseTimeout = Duration.ofSeconds(60);
+    private Duration commitInterval = Duration.ofMillis(100);
+    private Duration handlerTimeout = Duration.ZERO;
+    private boolean leaveOnHandlerTimeout;
+    private FailurePolicy failurePolicy = FailurePolicy.builder().build();
+    private RebalanceListener rebalanceListener = new RebalanceListener() {};
+    private ErrorListener errorListener = error -> {};
 
-    private Draft(ConsumerConfig of) {
-      group = of.group;
-      topics = of.topics;
-      patterns = of.patterns;
-      instance = of.instance;
-      assignor = of.assignor;
-      ackMode = of.ackMode;
-      ordering = of.ordering;
-      workers = of.workers;
-      prefetch = of.prefetch;
-      start = of.start;
-      onLost = of.onLost;
-      times = of.times;
-      failurePolicy = of.failurePolicy;
-      listener = of.listener;
+    private Builder(String group, List<String> topics) {
+      this.group = Checks.groupName(group);
+      this.topics = topics;
+      topics.forEach(Checks::topicName);
     }
 
-    private ConsumerConfig made() {
-      return new ConsumerConfig(
-          group,
-          topics,
-          patterns,
-          instance,
-          assignor,
-          ackMode,
-          ordering,
-          workers,
-          prefetch,
-          start,
-          onLost,
-          times,
-          failurePolicy,
-          listener);
+    /**
+     * Also subscribes to topics that match these globs, where {@code *} matches any characters and
+     * {@code ?} matches one. Retry and dead-letter topics never match.
+     */
+    public Builder patterns(String... patterns) {
+      this.patterns = List.of(patterns);
+      return this;
+    }
+
+    /**
+     * Enables static membership (KIP-345): a member that restarts with the same ID within the
+     * session timeout keeps its partitions. Default: none.
+     */
+    public Builder instanceId(String instanceId) { this.instanceId = Checks.notNull("instanceId", instanceId); return this; }
+
+    /** Sets the partition assignment strategy. Default: {@link Assignor#STICKY}. */
+    public Builder assignor(Assignor assignor) { this.assignor = Checks.notNull("assignor", assignor); return this; }
+
+    /** Sets when records are acknowledged. Default: {@link AckMode#AT_LEAST_ONCE}. */
+    public Builder ackMode(AckMode ackMode) { this.ackMode = Checks.notNull("ackMode", ackMode); return this; }
+
+    /** Sets which records are processed in order. Default: {@link Ordering#KEY}. */
+    public Builder ordering(Ordering ordering) { this.ordering = Checks.notNull("ordering", ordering); return this; }
+
+    /** Sets the number of handler threads of a {@link Subscription}. Default: 1. */
+    public Builder workers(int workers) {
+      Checks.between("workers", workers, 1, 10_000);
+      this.workers = workers;
+      return this;
+    }
+
+    /** Sets the limits on buffered and unacknowledged records. Default: 1,000 records. */
+    public Builder prefetch(Prefetch prefetch) { this.prefetch = Checks.notNull("prefetch", prefetch); return this; }
+
+    /** Short for {@code prefetch(Prefetch.of(records))}. */
+    public Builder prefetch(int records) {
+      return prefetch(Prefetch.of(records));
+    }
+
+    /**
+     * Sets where to start in a partition that has no committed offset. Partitions created after the
+     * group always start at the beginning. Default: earliest.
+     */
+    public Builder start(OffsetSpec start) { this.start = Checks.notNull("start", start); return this; }
+
+    /**
+     * Sets what happens when retention has deleted unprocessed records. Default: {@link
+     * DataLossPolicy#SKIP}, which reports the loss and keeps an unattended service running. A
+     * {@link Reader} fails by default, because its caller asked for specific offsets.
+     */
+    public Builder dataLossPolicy(DataLossPolicy dataLossPolicy) { this.dataLossPolicy = Checks.notNull("dataLossPolicy", dataLossPolicy); return this; }
+
+    /**
+     * Sets how long the coordinator waits for a heartbeat before it reassigns this member's
+     * partitions. Processing time does not count. Default: 10 s.
+     */
+    public Builder sessionTimeout(Duration sessionTimeout) { this.sessionTimeout = Checks.between("sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1)); return this; }
+
+    /**
+     * Sets how long records in flight may delay the transfer of a partition to another member. Zero
+     * means no limit. Default: 60 s.
+     */
+    public Builder releaseTimeout(Duration releaseTimeout) { this.releaseTimeout = Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24)); return this; }
+
+    /**
+     * Sets the interval between background commits. Records processed since the last commit are
+     * redelivered after a crash. Default: 100 ms.
+     */
+    public Builder commitInterval(Duration commitInterval) { this.commitInterval = Checks.between("commitInterval", commitInterval, Duration.ZERO, Duration.ofMinutes(1)); return this; }
+
+    /** Sets how long a handler may run before a warning is logged. Default: zero (no limit). */
+    public Builder handlerTimeout(Duration handlerTimeout) { this.handlerTimeout = Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24)); return this; }
+
+    /**
+     * Sets whether a handler timeout also interrupts the handler and makes the member leave the
+     * group, so that other members take over. The member rejoins when the handler has returned.
+     * Default: false.
+     */
+    public Builder leaveOnHandlerTimeout(boolean leaveOnHandlerTimeout) {
+      this.leaveOnHandlerTimeout = leaveOnHandlerTimeout;
+      return this;
+    }
+
+    /** Sets how failed records are handled. Default: retry in place, then write a dead letter. */
+    public Builder failurePolicy(FailurePolicy failurePolicy) { this.failurePolicy = Checks.notNull("failurePolicy", failurePolicy); return this; }
+
+    /** Sets the listener for assignment changes. */
+    public Builder rebalanceListener(RebalanceListener rebalanceListener) { this.rebalanceListener = Checks.notNull("rebalanceListener", rebalanceListener); return this; }
+
+    /**
+     * Sets a listener for errors that need attention: a subscribed topic that does not exist
+     * ({@link UnknownTopicException}), a partition that cannot be read any further, and a fatal
+     * error that stops the member. These errors are also logged.
+     */
+    public Builder errorListener(ErrorListener errorListener) { this.errorListener = Checks.notNull("errorListener", errorListener); return this; }
+
+    public ConsumerConfig build() {
+      int subscribed = topics.size() + patterns.size();
+      Checks.between("number of topics and patterns", subscribed, 1, MAX_SUBSCRIBED);
+      topics.forEach(this::checkNameLength);
+      patterns.forEach(this::checkNameLength);
+      return new ConsumerConfig(this);
+    }
+
+    private void checkNameLength(String topic) {
+      if (topic.length() + group.length() > MAX_COMBINED_NAME_LENGTH) {
+        throw new IllegalArgumentException("The names of topic '%s' and group '%s' are too long together; use at most %d characters".formatted(topic, group, MAX_COMBINED_NAME_LENGTH));
+      }
     }
   }
 }

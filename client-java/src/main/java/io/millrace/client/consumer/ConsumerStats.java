@@ -1,31 +1,19 @@
 package io.millrace.client.consumer;
 
 /**
- * What a consumer has done since it was made.
+ * A snapshot of a group member's counters. Totals cover the member's lifetime.
  *
- * @param handled calls of the handler that returned; of poll, records that count as processed
- * @param failed calls of the handler that threw; in poll style of {@link Consumer#fail}
- * @param retriedInPlace calls, or returns by poll, that followed a failure of the same record
- * @param toRetryTopics records whose copy in a retry topic has a receipt
- * @param deadLetters records whose copy in the dead-letter topic has a receipt
- * @param dropped records given up after their last try
- * @param recordsLost records that retention took before they were processed
- * @param staleResults handled though the partition had been taken away meanwhile; they come again
- * @param unacknowledged records handed over and not processed now, queued ones included
- * @param maxUnacknowledged the largest such number so far, never above the prefetch
- * @param commits stored
- * @param circuitOpened how often the circuit breaker has opened
+ * @param handled records processed successfully
+ * @param failed failed attempts, including deserialization failures
+ * @param retriedInPlace attempts that followed a failure of the same record
+ * @param toRetryTopics records written to a retry topic
+ * @param deadLetters records written to the dead-letter topic
+ * @param dropped records discarded after their last attempt
+ * @param recordsLost records deleted by retention before they were processed
+ * @param staleResults records that finished after their partition was lost or repositioned
+ * @param unacknowledged records currently queued or being processed
+ * @param maxUnacknowledged the peak of {@code unacknowledged}; never above the prefetch limit
+ * @param commits successful offset commits
+ * @param circuitOpened the number of times the circuit breaker has opened
  */
-public record ConsumerStats(
-    long handled,
-    long failed,
-    long retriedInPlace,
-    long toRetryTopics,
-    long deadLetters,
-    long dropped,
-    long recordsLost,
-    long staleResults,
-    long unacknowledged,
-    long maxUnacknowledged,
-    long commits,
-    long circuitOpened) {}
+public record ConsumerStats(long handled, long failed, long retriedInPlace, long toRetryTopics, long deadLetters, long dropped, long recordsLost, long staleResults, long unacknowledged, long maxUnacknowledged, long commits, long circuitOpened) {}

@@ -1,106 +1,186 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
-import java.util.List;
+import java.time.Duration;
 import java.util.function.Function;
+import java.util.List;
 
 /**
- * What becomes of a record whose handler throws, or that {@link Consumer#fail} was called for.
+ * Determines what happens to a record that could not be processed or deserialized.
  *
- * <pre>
- *   handler fails
- *     permanent ------------------------------------------------+
- *     else: retries in place (back-off, jitter, budget)         |
- *           then retry topics, one after the other, each with   |
- *           its delay; there again retries in place             |
- *           then ----------------------------------------------&gt; last step
- * </pre>
+ * <ol>
+ *   <li>The record is retried in place with exponential backoff. Later records with the same key
+ *       wait, but no worker is blocked.
+ *   <li>If retry topics are configured, the record moves to each of them in turn.
+ *   <li>The final {@link Action} is taken. A {@link FailureKind#PERMANENT} failure skips to this
+ *       step.
+ * </ol>
  *
- * A record that leaves its topic is committed only after its copy has a receipt, so it may come
- * twice and is never lost. Copies keep key, value and headers; headers of {@link FailureHeaders}
- * say where the record came from first and what happened to it.
+ * <pre>{@code
+ * FailurePolicy policy =
+ *     FailurePolicy.builder()
+ *         .maxAttempts(5)
+ *         .backoff(Duration.ofMillis(200), Duration.ofSeconds(10))
+ *         .build();
+ * }</pre>
  *
- * <p>Order: retries in place keep the order of a key. Retry topics and dead letters do not: later
- * records of the key are handled meanwhile. Where that matters, use no retry topics and end with
- * {@link Action#PAUSE_KEY} or {@link Action#QUARANTINE_KEY}.
- *
- * @param classifier tells the kind of a failure; what it throws itself counts as UNKNOWN
- * @param retryDelaysMillis one retry topic for each; empty = none
+ * <p>A record that moves to another topic is committed only after its copy is acknowledged, so it
+ * can be duplicated but not lost. The copy has the original key, value and headers, plus {@link
+ * FailureHeaders}. Instances are immutable.
  */
-public record FailurePolicy(
-    Function<Throwable, FailureKind> classifier,
-    RetryInPlace inPlace,
-    List<Long> retryDelaysMillis,
-    Action last,
-    CircuitBreaker circuitBreaker) {
+public final class FailurePolicy {
 
-  /** What is done when no try is left. */
+  /** The action taken when a record has no attempts left. */
   public enum Action {
-    /** To the dead-letter topic; other records of the key go on. */
+    /** Writes the record to the dead-letter topic and continues with the key's next record. */
     DEAD_LETTER,
     /**
-     * The key stops, here, until {@link Consumer#resumeKey}, a restart, or the partition's move to
-     * another member; the record and later ones of its key are not handled and not committed. Other
-     * keys go on until the number of gaps that a commit can hold is reached; {@link
-     * Consumer#health} names the key.
+     * Stops delivering the key until {@link GroupMember#resumeKey}, a restart or a rebalance of its
+     * partition. Its records stay uncommitted. Other keys continue until the partition has 1,000
+     * unprocessed records.
      */
     PAUSE_KEY,
     /**
-     * The record and from then on every record of its key go to the dead-letter topic, in their
-     * order and unhandled, until {@link Consumer#resumeKey}. After a restart, or at the partition's
-     * next member, the next record of the key is handled again.
+     * Writes the record and all later records with its key to the dead-letter topic, in order,
+     * until {@link GroupMember#resumeKey}, a restart or a rebalance of its partition.
      */
     QUARANTINE_KEY,
-    /** Counted, logged, and done with. */
+    /** Logs and discards the record. */
     DROP
   }
 
-  public static final List<Long> DEFAULT_RETRY_DELAYS_MILLIS = List.of(5_000L, 60_000L, 600_000L);
-
+  /** The limit that keeps the number of a retry topic to one digit. */
   public static final int MAX_RETRY_TOPICS = 9;
 
-  public FailurePolicy {
-    Checks.notNull("classifier", classifier);
-    Checks.notNull("inPlace", inPlace);
-    retryDelaysMillis = List.copyOf(Checks.notNull("retryDelaysMillis", retryDelaysMillis));
-    Checks.between("number of retry topics", retryDelaysMillis.size(), 0, MAX_RETRY_TOPICS);
-    retryDelaysMillis.forEach(d -> Checks.between("retry delay", d, 1, 30L * 86_400_000));
-    Checks.notNull("last", last);
-    Checks.notNull("circuitBreaker", circuitBreaker);
+  private final Function<Throwable, FailureKind> classifier;
+  private final int maxRetryableAttempts;
+  private final int maxUnknownAttempts;
+  private final Duration initialBackoff;
+  private final Duration maxBackoff;
+  private final double retriesPerSuccess;
+  private final double retriesPerSecond;
+  private final List<Duration> retryTopicDelays;
+  private final Action finalAction;
+  private final CircuitBreaker circuitBreaker;
+
+  private FailurePolicy(Builder builder) {
+classifier = builder.classifier;
+maxRetryableAttempts = builder.maxRetryableAttempts;
+maxUnknownAttempts = builder.maxUnknownAttempts;
+initialBackoff = builder.initialBackoff;
+maxBackoff = builder.maxBackoff;
+retriesPerSuccess = builder.retriesPerSuccess;
+retriesPerSecond = builder.retriesPerSecond;
+retryTopicDelays = builder.retryTopicDelays;
+finalAction = builder.finalAction;
+circuitBreaker = builder.circuitBreaker;
+}
+
+  /** Returns a builder whose defaults retry in place and then write a dead letter. */
+  public static Builder builder() {
+    return new Builder();
   }
 
-  /** Retries in place, retry topics after 5 s, 1 min and 10 min, then a dead letter. */
-  public FailurePolicy() {
-    this(
-        FailureKind::of,
-        new RetryInPlace(),
-        DEFAULT_RETRY_DELAYS_MILLIS,
-        Action.DEAD_LETTER,
-        new CircuitBreaker());
-  }
+  public Function<Throwable, FailureKind> classifier() { return classifier; }
 
-  /** Retries in place only, then that. */
-  public static FailurePolicy then(Action last) {
-    return new FailurePolicy().withRetryDelaysMillis(List.of()).withLast(last);
-  }
+public int maxRetryableAttempts() { return maxRetryableAttempts; }
 
-  public FailurePolicy withClassifier(Function<Throwable, FailureKind> classifier) {
-    return new FailurePolicy(classifier, inPlace, retryDelaysMillis, last, circuitBreaker);
-  }
+public int maxUnknownAttempts() { return maxUnknownAttempts; }
 
-  public FailurePolicy withInPlace(RetryInPlace inPlace) {
-    return new FailurePolicy(classifier, inPlace, retryDelaysMillis, last, circuitBreaker);
-  }
+public Duration initialBackoff() { return initialBackoff; }
 
-  public FailurePolicy withRetryDelaysMillis(List<Long> retryDelaysMillis) {
-    return new FailurePolicy(classifier, inPlace, retryDelaysMillis, last, circuitBreaker);
-  }
+public Duration maxBackoff() { return maxBackoff; }
 
-  public FailurePolicy withLast(Action last) {
-    return new FailurePolicy(classifier, inPlace, retryDelaysMillis, last, circuitBreaker);
-  }
+public double retriesPerSuccess() { return retriesPerSuccess; }
 
-  public FailurePolicy withCircuitBreaker(CircuitBreaker circuitBreaker) {
-    return new FailurePolicy(classifier, inPlace, retryDelaysMillis, last, circuitBreaker);
+public double retriesPerSecond() { return retriesPerSecond; }
+
+public List<Duration> retryTopicDelays() { return retryTopicDelays; }
+
+public Action finalAction() { return finalAction; }
+
+public CircuitBreaker circuitBreaker() { return circuitBreaker; }
+
+
+  /** Builds a {@link FailurePolicy}. Invalid values throw {@link IllegalArgumentException}. */
+  public static final class Builder {
+    private Function<Throwable, FailureKind> classifier = FailureKind::of;
+    private int maxRetryableAttempts = 10;
+    private int maxUnknownAttempts = 3;
+    private Duration initialBackoff = Duration.ofMillis(100);
+    private Duration maxBackoff = Duration.ofSeconds(5);
+    private double retriesPerSuccess = 0.2;
+    private double retriesPerSecond = 10;
+    private List<Duration> retryTopicDelays = List.of();
+    private Action finalAction = Action.DEAD_LETTER;
+    private CircuitBreaker circuitBreaker = CircuitBreaker.DEFAULT;
+
+    private Builder() {}
+
+    /**
+     * Sets the function that classifies exceptions. If it throws or returns null, the failure is
+     * {@link FailureKind#UNKNOWN}. Default: {@link FailureKind#of}.
+     */
+    public Builder classifier(Function<Throwable, FailureKind> classifier) { this.classifier = Checks.notNull("classifier", classifier); return this; }
+
+    /**
+     * Sets the number of attempts in place, including the first. Default: 10 for {@link
+     * FailureKind#RETRYABLE} failures and 3 for {@link FailureKind#UNKNOWN} ones.
+     */
+    public Builder maxAttempts(int maxAttempts) {
+      Checks.atLeast("maxAttempts", maxAttempts, 1);
+      this.maxRetryableAttempts = maxAttempts;
+      this.maxUnknownAttempts = maxAttempts;
+      return this;
+    }
+
+    /**
+     * Sets the delay between attempts in place. It doubles from {@code initial} to {@code max},
+     * with 20% jitter. Default: 100 ms to 5 s.
+     */
+    public Builder backoff(Duration initial, Duration max) {
+      this.initialBackoff = Checks.between("initial backoff", initial, Duration.ZERO, Duration.ofHours(1));
+      this.maxBackoff = Checks.between("max backoff", max, initial, Duration.ofHours(1));
+      return this;
+    }
+
+    /**
+     * Limits retries in place so that they do not overload a failing dependency. When the budget is
+     * exhausted, a record moves to the next retry topic or, if there is none, waits for the maximum
+     * backoff.
+     *
+     * @param perSuccess retries earned by each successful record, from 0 to 1. Default: 0.2.
+     * @param perSecond retries earned every second. Default: 10.
+     */
+    public Builder retryBudget(double perSuccess, double perSecond) {
+      Checks.share("perSuccess", perSuccess);
+      Checks.notNegative("perSecond", perSecond);
+      this.retriesPerSuccess = perSuccess;
+      this.retriesPerSecond = perSecond;
+      return this;
+    }
+
+    /**
+     * Enables one retry topic for each delay. <b>Retry topics break ordering:</b> later records
+     * with the same key are processed while the failed record waits. Default: none.
+     */
+    public Builder retryTopics(Duration... delays) {
+      Checks.between("number of retry topics", delays.length, 0, MAX_RETRY_TOPICS);
+      for (Duration delay : delays) {
+        Checks.between("retry topic delay", delay, Duration.ofMillis(1), Duration.ofDays(30));
+      }
+      this.retryTopicDelays = List.of(delays);
+      return this;
+    }
+
+    /** Sets the action taken after the last attempt. Default: {@link Action#DEAD_LETTER}. */
+    public Builder finalAction(Action finalAction) { this.finalAction = Checks.notNull("finalAction", finalAction); return this; }
+
+    /** Sets the circuit breaker. Default: {@link CircuitBreaker#DEFAULT}. */
+    public Builder circuitBreaker(CircuitBreaker circuitBreaker) { this.circuitBreaker = Checks.notNull("circuitBreaker", circuitBreaker); return this; }
+
+    public FailurePolicy build() {
+      return new FailurePolicy(this);
+    }
   }
 }

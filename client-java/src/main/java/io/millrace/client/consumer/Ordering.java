@@ -1,11 +1,11 @@
 package io.millrace.client.consumer;
 
-/** Which records a handler gets one after the other, in their order. */
+/** Determines which records are processed sequentially, in offset order. */
 public enum Ordering {
-  /** Those of a topic with the same key. Records without a key wait for nothing. */
+  /** Records with the same topic and key. Records without a key are unordered. */
   KEY,
-  /** Those of a partition. More workers than partitions are of no use then. */
+  /** Records of the same partition. Each partition uses at most one worker. */
   PARTITION,
-  /** None. */
+  /** Any records may be processed in parallel. */
   NONE
 }

@@ -1,23 +1,17 @@
 package io.millrace.client.consumer;
 
+import java.time.Duration;
+
 /**
- * A key of which nothing is handled.
+ * A key whose records are not being delivered.
  *
- * @param topic where the records were produced
- * @param key null = a record without a key, or a whole partition
- * @param partition of the first record that waits; -1 = none waits
- * @param offset of that record; -1 = none waits
- * @param records of the key that wait here
- * @param sinceMillis how long it has been paused
- * @param reason of the failure that paused it, or who did
- * @param quarantined true: its records go to the dead-letter topic meanwhile
+ * @param topic the topic that the records were originally produced to
+ * @param key the serialized key, or null if the failed record had none
+ * @param partition the partition of the first waiting record, or -1 if none is waiting
+ * @param offset the offset of the first waiting record or else of the failed record, or -1
+ * @param records the number of waiting records
+ * @param duration how long the key has been paused
+ * @param reason why the key was paused
+ * @param quarantined whether the key's records are sent to the dead-letter topic instead of waiting
  */
-public record PausedKey(
-    String topic,
-    byte[] key,
-    int partition,
-    long offset,
-    int records,
-    long sinceMillis,
-    String reason,
-    boolean quarantined) {}
+public record PausedKey(String topic, byte[] key, int partition, long offset, int records, Duration duration, String reason, boolean quarantined) {}

@@ -3,26 +3,22 @@ package io.millrace.client.consumer;
 import io.millrace.common.TopicPartition;
 
 /**
- * Told which partitions a consumer works on: of each its beginning, and then one end, given back or
- * taken away. On the client's callback thread: it must not wait for the client.
+ * Receives changes to a group member's assignment. Each {@link #onAssigned} is followed by exactly
+ * one {@link #onReleased} or {@link #onLost} for that partition.
+ *
+ * <p>Methods run in order on the client's callback thread and must not block on the client.
  */
 public interface RebalanceListener {
 
-  /**
-   * The partition is claimed.
-   *
-   * @param offset where the group goes on
-   */
+  /** Called when the member has claimed a partition and will consume it from {@code offset}. */
   default void onAssigned(TopicPartition partition, long offset) {}
 
-  /** It was given back in good order: everything processed is stored. */
+  /** Called when the member has committed all processed records and released the partition. */
   default void onReleased(TopicPartition partition) {}
 
-  /** It was taken away; what is done with its records from now on will not be stored. */
+  /** Called when the member has lost a partition. Uncommitted records will be redelivered. */
   default void onLost(TopicPartition partition) {}
 
-  /**
-   * Retention took records before the group had processed them; with {@link DataLossPolicy#SKIP}.
-   */
+  /** Called under {@link DataLossPolicy#SKIP} when retention has deleted unprocessed records. */
   default void onRecordsLost(TopicPartition partition, long records) {}
 }

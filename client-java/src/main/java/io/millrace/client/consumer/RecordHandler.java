@@ -1,14 +1,22 @@
 package io.millrace.client.consumer;
 
 /**
- * What an application does with a record of a group. Returning = processed; throwing = it failed,
- * and the {@link FailurePolicy} says what happens.
+ * Processes the records of a {@link Subscription}.
  *
- * <p>Threads: called by as many threads as the consumer has workers, for records of one key (see
- * {@link Ordering}) one after the other. It may take as long as it likes: membership does not
- * depend on it.
+ * <p>With more than one worker, the handler is called concurrently as far as the {@link Ordering}
+ * allows. Heartbeats are sent independently, so a slow handler does not cause a rebalance.
+ *
+ * @param <K> the key type
+ * @param <V> the value type
  */
 @FunctionalInterface
-public interface RecordHandler {
-  void handle(ConsumerRecord<byte[], byte[]> record) throws Exception;
+public interface RecordHandler<K, V> {
+
+  /**
+   * Processes one record. Returning acknowledges it, except in {@link AckMode#MANUAL}.
+   *
+   * @throws Exception to pass the record to the {@link FailurePolicy}. An {@link Error} stops the
+   *     subscription instead, without acknowledging the record.
+   */
+  void handle(ConsumerRecord<K, V> record) throws Exception;
 }

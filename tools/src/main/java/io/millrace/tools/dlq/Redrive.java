@@ -47,12 +47,11 @@ final class Redrive {
   private static final long FINAL_CHECK_MILLIS = 2_000;
 
   /**
-   * Which and how.
-   *
-   * @param ratePerSecond 0 = as fast as receipts come
-   * @param stopRatio of letters that came back, 0 to 1
-   * @param minReturned so many must have come back before it stops
-   */
+   * The settings of a run.
+ * @param ratePerSecond records per second, or 0 for no limit
+ * @param stopRatio the fraction of sent records that must fail again to stop the run
+ * @param minReturned the minimum number of such records
+ */
   record Plan(
       DeadLetterOptions.Selection selection,
       double ratePerSecond,
@@ -167,7 +166,7 @@ final class Redrive {
     List<Header> headers =
         new ArrayList<>(
             toRetryTopic
-                ? forFirstRetryTopic(before).addTo(letter.headers())
+                ? before.withRetry(1, 0).withDetails(before.reason(), null).addTo(letter.headers())
                 : FailureHeaders.without(letter.headers()));
     headers.removeIf(h -> h.key().equals(RUN));
     headers.add(new Header(RUN, run.getBytes(UTF_8)));
@@ -176,23 +175,6 @@ final class Redrive {
     return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());
   }
 
-  /** Due at once; its history stays. */
-  private static FailureHeaders forFirstRetryTopic(FailureHeaders h) {
-    return new FailureHeaders(
-        h.originTopic(),
-        h.originPartition(),
-        h.originOffset(),
-        h.originTimestampMillis(),
-        h.group(),
-        1,
-        h.attempts(),
-        h.kind(),
-        h.reason(),
-        null,
-        h.firstFailureMillis(),
-        h.lastFailureMillis(),
-        0);
-  }
 
   /** Starts watching the topics in which a redriven record would appear if it failed again. */
   private void watchFromNow() throws InterruptedException {

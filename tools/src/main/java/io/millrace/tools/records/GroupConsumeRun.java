@@ -1,5 +1,7 @@
 package io.millrace.tools.records;
 
+import io.millrace.client.consumer.Subscription;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
@@ -72,7 +74,7 @@ final class GroupConsumeRun {
 
   /** Returns what the consumer has done. */
   ConsumerStats run(Progress progress) throws InterruptedException {
-    Consumer consumer = client.consumer(config, this::handle);
+    Subscription consumer = client.subscribe(config, this::handle);
     try {
       long saidNanos = startNanos;
       String said = "";
@@ -106,7 +108,7 @@ final class GroupConsumeRun {
       progress.clear();
     } finally {
       // What nobody acknowledges is not worth waiting for.
-      consumer.close(config.ackMode() == AckMode.MANUAL ? 0 : CLOSE_MILLIS);
+      consumer.close(Duration.ofMillis(config.ackMode() == AckMode.MANUAL ? 0 : CLOSE_MILLIS));
     }
     return consumer.stats();
   }

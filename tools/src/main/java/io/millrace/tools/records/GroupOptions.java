@@ -148,13 +148,14 @@ final class GroupOptions {
         ack == Ack.before
             ? AckMode.AT_MOST_ONCE
             : ack == Ack.none ? AckMode.MANUAL : AckMode.AT_LEAST_ONCE;
-    return ConsumerConfig.of(group, topic)
-        .withAckMode(mode)
-        .withWorkers(workers == null ? 1 : workers)
-        .withPrefetch(prefetch == null ? Prefetch.DEFAULT_RECORDS : prefetch)
-        .withFailurePolicy(
-            noRetryTopics ? FailurePolicy.then(Action.DEAD_LETTER) : new FailurePolicy())
-        .withStart(start(start));
+    FailurePolicy.Builder policy = FailurePolicy.builder().maxAttempts(3);
+if (!noRetryTopics) { policy.retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10)); }
+return ConsumerConfig.builder(group, topic)
+        .ackMode(mode)
+        .workers(workers == null ? 1 : workers)
+        .prefetch(prefetch == null ? Prefetch.DEFAULT_RECORDS : prefetch)
+        .failurePolicy(policy.build())
+        .start(start(start)).build();
   }
 
   private static OffsetSpec start(StartPoint start) {

@@ -1,186 +1,123 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.admin.ProcessedRange;
-import io.millrace.client.consumer.DataLossPolicy;
-import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.internal.metadata.OffsetLookup;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
+import io.millrace.client.internal.network.Api;
+import com.google.protobuf.ByteString;
+import io.millrace.protocol.message.ClaimPartition;
+import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.ClaimResult;
-import io.millrace.protocol.message.OffsetRange;
-import io.millrace.protocol.message.StartPolicy;
-import java.util.ArrayList;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.client.internal.util.Futures;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import io.millrace.common.MillraceException;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.protocol.message.RequestContext;
+import io.millrace.protocol.message.StartPolicy;
+
+import io.millrace.client.internal.group.AssignedPartition.State;
 
 /**
- * Claim before work: nothing is fetched or committed before the partition has said that it is this
- * member's, and where the group stands.
- *
- * <p>Threads: any; state is guarded by the consumer's lock.
+ * Claims assigned partitions at their leaders. A claim fences the previous owner and returns the
+ * group's committed progress, so it precedes every fetch and commit. Guarded by the session lock.
  */
 final class Claims {
 
-  private static final Logger LOG = LoggerFactory.getLogger(Claims.class);
+  private final GroupSession session;
+  private final PartitionCall.Format<ClaimPartition, ClaimResponse, ClaimResult> format;
 
-  private static final long REFUSED_AGAIN_MILLIS = 1_000;
-
-  private final GroupSession core;
-  private final LeaderCalls<ClaimCall> calls;
-  private final OffsetLookup offsets;
-
-  Claims(GroupSession core) {
-    this.core = core;
-    this.calls =
-        new LeaderCalls<>(
-            core.context, new ClaimCall.Transport(core.context, core.config.group(), core.member));
-    this.offsets = core.context.offsets();
+  Claims(GroupSession session) {
+    this.session = session;
+    this.format = new PartitionCall.Format<>(Api.CLAIM, this::request, ClaimResponse::getResultsList,
+        // Fencing is treated as a result, because the coordinator needs the epoch in it.
+        result -> isFenced(result) ? ErrorInfo.getDefaultInstance() : result.getError());
   }
 
-  /** Under the lock. */
-  void begin(Owned owned) {
-    OffsetSpec start = core.config.start();
-    if (owned.fromStart || owned.stage > 0 || start instanceof OffsetSpec.Earliest) {
-      send(owned, StartPolicy.START_EARLIEST, 0);
-    } else if (start instanceof OffsetSpec.Latest) {
-      send(owned, StartPolicy.START_LATEST, 0);
-    } else {
-      core.afterwards(() -> lookUp(owned, start));
-    }
+  private ClaimRequest request(RequestContext context, List<ClaimPartition> entries) {
+    return ClaimRequest.newBuilder().setContext(context).setGroup(session.config.group()).setMember(session.memberId).addAllPartitions(entries).build();
   }
 
-  private void send(Owned owned, StartPolicy start, long startOffset) {
-    owned.claim = new ClaimCall(core, owned, start, startOffset);
-    List<ClaimCall> call = List.of(owned.claim);
-    core.afterwards(() -> calls.add(call));
+  private static boolean isFenced(ClaimResult result) {
+    return ErrorCode.of(result.getError().getCode()) == ErrorCode.CLAIM_FENCED;
   }
 
-  private void lookUp(Owned owned, OffsetSpec start) {
-    offsets
-        .lookUp(Map.of(owned.partition, start), core.context.config().requestTimeoutMillis())
-        .whenComplete(
-            (found, failure) ->
-                core.locked(
-                    () -> {
-                      if (owned.state == State.GONE) {
-                        return;
-                      }
-                      if (owned.state == State.RELEASING) {
-                        // Nothing was claimed, so there is nothing to give back.
-                        core.released(owned);
-                      } else if (failure == null) {
-                        long offset = found.get(owned.partition).offset();
-                        send(owned, StartPolicy.START_OFFSET, offset);
-                      } else {
-                        owned.trouble = "looking up where to start: " + failure.getMessage();
-                        later(() -> lookUp(owned, start));
-                      }
-                    }));
-  }
-
-  private void later(Runnable action) {
-    try {
-      core.context
-          .connections()
-          .timer()
-          .schedule(action, REFUSED_AGAIN_MILLIS, TimeUnit.MILLISECONDS);
-    } catch (RejectedExecutionException e) {
-      LOG.debug("the client is closed: no further claims");
-    }
-  }
-
-  /** Something may not be wanted any more. */
-  void wakeUp() {
-    core.afterwards(calls::pump);
-  }
-
-  boolean isWanted(Owned owned) {
-    core.lock.lock();
-    try {
-      return owned.state == State.CLAIMING;
-    } finally {
-      core.lock.unlock();
-    }
-  }
-
-  void abandoned(Owned owned) {
-    core.locked(() -> core.released(owned));
-  }
-
-  void answered(Owned owned, ClaimResult result) {
-    core.locked(
-        () -> {
-          if (owned.state == State.GONE || owned.progress != null) {
-            return;
-          }
-          boolean releasing = owned.state == State.RELEASING;
-          List<ProcessedRange> above = new ArrayList<>();
-          for (OffsetRange range : result.getProcessedList()) {
-            above.add(new ProcessedRange(range.getFirst(), range.getEnd()));
-          }
-          owned.begin(new ProcessedOffsets(result.getOffset(), above), true);
-          LOG.debug(
-              "{} is claimed with epoch {}: {}", owned.partition, owned.claimEpoch, owned.progress);
-          if (releasing) {
-            owned.state = State.RELEASING;
-            core.commits().pump(true);
-            return;
-          }
-          passLost(owned, result);
-          core.feed(owned);
-          // That records were lost is told once: not again to whoever has the partition next.
-          core.commits().soon(false);
-          if (!owned.told) {
-            owned.told = true;
-            long offset = owned.progress.position();
-            core.tellListener(l -> l.onAssigned(owned.partition, offset));
-          }
-          core.feed.wakeup();
-          core.changed.signalAll();
-        });
-  }
-
-  private void passLost(Owned owned, ClaimResult result) {
-    long lost = result.getRecordsLost();
-    if (lost == 0 || core.config.onLost() == DataLossPolicy.FAIL) {
+  void start(AssignedPartition partition) {
+    if (partition.state != State.CLAIMING) {
       return;
     }
-    LOG.warn(
-        "{} records of {} were deleted by retention before group {} had processed them; going on"
-            + " at {}",
-        lost,
-        owned.partition,
-        core.config.group(),
-        result.getLogStartOffset());
-    core.counters.lostBeforeClaim.add(lost);
-    owned.progress.skipTo(result.getLogStartOffset());
-    core.tellListener(l -> l.onRecordsLost(owned.partition, lost));
+    OffsetSpec start = session.config.start();
+    if (partition.assignment.fromStart() || partition.retryStage() > 0 || start instanceof OffsetSpec.Earliest) {
+      send(partition, StartPolicy.START_EARLIEST, 0);
+    } else if (start instanceof OffsetSpec.Latest) {
+      send(partition, StartPolicy.START_LATEST, 0);
+    } else {
+      session.lock.defer(() -> lookUpStart(partition, start));
+    }
   }
 
-  void refused(Owned owned, MillraceException failure, long fenceEpoch) {
-    core.locked(
-        () -> {
-          if (owned.state == State.GONE) {
-            return;
-          }
-          if (failure.code() == ErrorCode.CLAIM_FENCED) {
-            LOG.debug("claim of {} is refused: {}", owned.partition, failure.getMessage());
-            core.claimRefused(owned, fenceEpoch);
-          } else if (owned.state == State.RELEASING) {
-            core.released(owned);
-          } else {
-            owned.trouble = failure.getMessage();
-            later(() -> core.locked(() -> begin(owned)));
-          }
-        });
+  private void lookUpStart(AssignedPartition partition, OffsetSpec start) {
+    ClientContext context = session.context;
+    context.offsets().lookUp(Map.of(partition.name, start), context.config().requestTimeoutMillis())
+        .thenApply(offsets -> offsets.get(partition.name).offset())
+        .whenComplete((offset, error) -> session.schedule(() -> onLookUp(partition, offset, error), 0));
   }
 
-  void close() {
-    calls.close();
+  private void onLookUp(AssignedPartition partition, Long offset, Throwable failure) {
+    if (failure == null) {
+      send(partition, StartPolicy.START_OFFSET, offset);
+    } else if (Futures.unwrap(failure) instanceof MillraceException e && !GroupErrors.isFatal(e)) {
+      partition.rejection = e.getMessage();
+      session.schedule(() -> start(partition), SessionCall.REJECTED_RETRY_NANOS);
+    } else {
+      session.fail(Futures.unwrap(failure));
+    }
+  }
+
+  private void send(AssignedPartition partition, StartPolicy start, long startOffset) {
+    ClaimCall call = new ClaimCall(partition, start, startOffset);
+    partition.request = call;
+    session.lock.defer(() -> session.context.requests().submit(List.of(call)));
+  }
+
+  private final class ClaimCall extends SessionCall<ClaimPartition, ClaimResult> {
+    private final StartPolicy start;
+    private final long startOffset;
+
+    ClaimCall(AssignedPartition partition, StartPolicy start, long startOffset) {
+      super(format, session, partition);
+      this.start = start;
+      this.startOffset = startOffset;
+    }
+
+    @Override
+    protected ClaimPartition entry(ByteString topicId) {
+      return ClaimPartition.newBuilder().setTopicId(topicId).setPartition(target.name.partition()).setEpoch(target.assignment.claimEpoch()).setStart(start).setStartOffset(startOffset).build();
+    }
+
+    @Override
+    protected boolean isWanted() {
+      return session.lock.get(() -> target.state == State.CLAIMING);
+    }
+
+    @Override
+    void succeeded(ClaimResult result) {
+      if (isFenced(result)) {
+        session.onClaimFenced(target, result.getFenceEpoch());
+      } else {
+        session.onClaimed(target, result);
+      }
+    }
+
+    @Override
+    void rejected(MillraceException error) {
+      if (target.state == State.RELEASING) {
+        session.lose(target, error.getMessage());
+      } else {
+        session.schedule(() -> start(target), REJECTED_RETRY_NANOS);
+      }
+    }
   }
 }

@@ -1,196 +1,197 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.internal.util.Ticks;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
+import io.millrace.client.internal.network.Api;
 import java.util.ArrayList;
+import com.google.protobuf.ByteString;
+import java.util.Collection;
+import io.millrace.client.errors.CommitFailedException;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.CommitRequest;
+import io.millrace.protocol.message.CommitResponse;
+import io.millrace.protocol.message.CommitResult;
+import java.time.Duration;
+import io.millrace.common.ErrorCode;
+import io.millrace.client.consumer.GroupMember;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.Map;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.common.Outcome;
+import io.millrace.client.internal.metadata.PartitionCall;
+import java.util.function.Predicate;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.protocol.message.RequestContext;
+import io.millrace.client.errors.RequestFailedException;
+import java.util.Set;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.TopicPartition;
+
+import io.millrace.client.internal.group.AssignedPartition.State;
 
 /**
- * Stores what is processed: one commit under way per partition, the next one with the newest, at
- * most one per interval; at once where something waits for it.
- *
- * <p>Threads: any; state is guarded by the consumer's lock.
+ * Commits the progress of a member's partitions. Each partition has at most one commit in flight, so
+ * its commits cannot be reordered. Commits are sent once per commit interval, or immediately when
+ * something is waiting for them. Guarded by the session lock.
  */
 final class Commits {
 
-  private static final Logger LOG = LoggerFactory.getLogger(Commits.class);
+  private final GroupSession session;
+  private final PartitionCall.Format<CommitPartition, CommitResponse, CommitResult> format;
 
-  private static final long REFUSED_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(1);
+  /** Partitions whose acknowledged records were lost since the application's last commit call. */
+  private final Set<TopicPartition> unreportedLosses = new LinkedHashSet<>();
 
-  private final GroupSession core;
-  private final LeaderCalls<CommitCall> calls;
-  private final long intervalNanos;
-  private boolean timerSet;
+  private boolean flushScheduled;
 
-  Commits(GroupSession core) {
-    this.core = core;
-    this.calls =
-        new LeaderCalls<>(
-            core.context, new CommitCall.Transport(core.context, core.config.group(), core.member));
-    this.intervalNanos = TimeUnit.MILLISECONDS.toNanos(core.config.times().commitIntervalMillis());
+  Commits(GroupSession session) {
+    this.session = session;
+    this.format = new PartitionCall.Format<>(Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
   }
 
-  /** Under the lock: something was processed. */
-  void soon(boolean urgent) {
-    if (urgent || intervalNanos == 0) {
-      pump(urgent);
-    } else if (!timerSet) {
-      try {
-        core.context
-            .connections()
-            .timer()
-            .schedule(
-                () ->
-                    core.locked(
-                        () -> {
-                          timerSet = false;
-                          pump(false);
-                        }),
-                intervalNanos,
-                TimeUnit.NANOSECONDS);
-        timerSet = true;
-      } catch (RejectedExecutionException e) {
-        LOG.debug("the client is closed: no further commits");
-      }
+  private CommitRequest request(RequestContext context, List<CommitPartition> entries) {
+    return CommitRequest.newBuilder().setContext(context).setGroup(session.config.group()).setMember(session.memberId).addAllPartitions(entries).build();
+  }
+
+  /** Arranges for the partition's new progress to be committed. */
+  void onProgress(AssignedPartition partition) {
+    Duration interval = session.config.commitInterval();
+    if (partition.state == State.RELEASING || interval.isZero()) {
+      flush();
+    } else if (!flushScheduled) {
+      flushScheduled = true;
+      session.schedule(() -> {
+        flushScheduled = false;
+        flush();
+      }, interval.toNanos());
     }
   }
 
-  /**
-   * Under the lock.
-   *
-   * @param urgent without regard to the interval
-   */
-  void pump(boolean urgent) {
-    List<CommitCall> due = new ArrayList<>();
-    long now = Ticks.now();
-    boolean later = false;
-    for (Owned owned : core.partitions.values()) {
-      if (!owned.isAlive() || owned.ledger == null || owned.earlier != null) {
+  void onProgressLost(AssignedPartition partition) {
+    unreportedLosses.add(partition.name);
+  }
+
+  /** Commits all new progress now. A partition that cannot commit yet does so as soon as it can. */
+  void flush() {
+    flush(session.partitions.values());
+  }
+
+  private void flush(Collection<AssignedPartition> partitions) {
+    List<CommitCall> calls = new ArrayList<>();
+    for (AssignedPartition partition : partitions) {
+      if (partition.predecessor != null && partition.predecessor.request == null) {
+        partition.predecessor = null;
+      }
+      partition.commitDue = partition.request != null || partition.predecessor != null || partition.commitBackoff;
+      if (partition.commitDue || !partition.isClaimed()) {
         continue;
       }
-      if (owned.state == State.RELEASING) {
-        release(owned, due);
-      } else if (urgent || owned.commitNotBeforeNanos <= now) {
-        ProcessedOffsets next = owned.ledger.next();
-        if (next != null) {
-          due.add(commit(owned, next, false));
-          owned.commitNotBeforeNanos = now + intervalNanos;
+      // The final commit also releases the claim, so it is sent even without new progress.
+      boolean release = partition.state == State.RELEASING && partition.pending.isEmpty();
+      if (release || partition.committedVersion != partition.progress.version()) {
+        CommitCall call = new CommitCall(partition, release);
+        partition.request = call;
+        calls.add(call);
+        if (partition.lastError().isEmpty()) {
+          partition.waitingSinceNanos = Ticks.now();
         }
-      } else {
-        later |= !owned.ledger.isClean();
       }
     }
-    if (!due.isEmpty()) {
-      core.afterwards(() -> calls.add(due));
-    }
-    if (later) {
-      soon(false);
+    if (!calls.isEmpty()) {
+      session.lock.defer(() -> session.context.requests().submit(calls));
     }
   }
 
-  /** The last commit also ends the claim; one before it only when one is needed meanwhile. */
-  private void release(Owned owned, List<CommitCall> due) {
-    if (owned.releaseSent || owned.ledger.isInFlight()) {
-      return;
+  /** Implements {@link GroupMember#commit}. Called without the lock. */
+  void commitAndWait(long timeoutMillis) {
+    Map<AssignedPartition, Long> versions = new HashMap<>();
+    session.lock.run(() -> {
+      for (AssignedPartition partition : session.partitions.values()) {
+        if (partition.isClaimed()) {
+          versions.put(partition, partition.progress.version());
+        }
+      }
+      flush();
+    });
+    session.lock.run(() -> awaitVersions(versions, timeoutMillis));
+  }
+
+  private void awaitVersions(Map<AssignedPartition, Long> versions, long timeoutMillis) {
+    Set<AssignedPartition> partitions = versions.keySet();
+    Predicate<AssignedPartition> waiting = partition -> partition.isClaimed() && partition.committedVersion < versions.get(partition);
+    boolean finished = session.await(() -> partitions.stream().noneMatch(waiting), timeoutMillis);
+    session.checkNotFailed();
+    // A concurrent call may already have cleared these losses.
+    partitions.stream().filter(p -> p.lost && p.hasUncommittedAcks()).forEach(this::onProgressLost);
+    if (!unreportedLosses.isEmpty()) {
+      CommitFailedException failure = new CommitFailedException(unreportedLosses);
+      unreportedLosses.clear();
+      throw failure;
     }
-    ProcessedOffsets next = owned.ledger.next();
-    if (owned.withApplication == 0 && owned.awaiting.isEmpty()) {
-      owned.releaseSent = true;
-      ProcessedOffsets last = next == null ? owned.progress.current() : next;
-      due.add(commit(owned, last, true));
-    } else if (next != null) {
-      due.add(commit(owned, next, false));
-    }
-  }
-
-  private CommitCall commit(Owned owned, ProcessedOffsets processed, boolean release) {
-    boolean rewind = owned.rewind || release && owned.reopened;
-    owned.commit = new CommitCall(core, owned, processed, rewind, release);
-    return owned.commit;
-  }
-
-  boolean isWanted(CommitCall call) {
-    core.lock.lock();
-    try {
-      return call.owned.isAlive() || call.owned.successor != null;
-    } finally {
-      core.lock.unlock();
-    }
-  }
-
-  void abandoned(CommitCall call) {
-    core.locked(() -> ended(call));
-  }
-
-  void stored(CommitCall call) {
-    core.locked(
-        () -> {
-          Owned owned = call.owned;
-          core.counters.commits.increment();
-          owned.rewind = false;
-          if (owned.ledger.isInFlight()) {
-            owned.ledger.stored(call.processed);
-          }
-          ended(call);
-          List<Task> handled = owned.nowStored();
-          if (!handled.isEmpty()) {
-            // At-most-once: they are stored as processed, so now they may be handled.
-            core.work().deliver(handled);
-            core.feed.wakeup();
-          }
-          if (call.release) {
-            core.released(owned);
-          } else if (!owned.ledger.isClean() || owned.state == State.RELEASING) {
-            soon(owned.state == State.RELEASING || !owned.awaiting.isEmpty());
-          }
-          core.changed.signalAll();
-        });
-  }
-
-  void refused(CommitCall call, MillraceException failure) {
-    core.locked(
-        () -> {
-          Owned owned = call.owned;
-          owned.ledger.failed();
-          ended(call);
-          if (!owned.isAlive()) {
-            return;
-          }
-          if (failure.code() == ErrorCode.CLAIM_FENCED) {
-            core.claimAgain(owned, failure.getMessage(), true);
-          } else if (call.release) {
-            core.released(owned);
-          } else if (failure.code() == ErrorCode.NOT_CLAIMED
-              || failure.code() == ErrorCode.OFFSET_OUT_OF_RANGE) {
-            core.claimAgain(owned, failure.getMessage(), false);
-          } else {
-            LOG.error("commit of {} is refused: {}", owned.partition, failure.getMessage());
-            owned.trouble = "commit refused: " + failure.getMessage();
-            owned.commitNotBeforeNanos = Ticks.now() + REFUSED_AGAIN_NANOS;
-            soon(false);
-          }
-          core.changed.signalAll();
-        });
-  }
-
-  /** A later life of the same claim may commit now. */
-  private void ended(CommitCall call) {
-    call.owned.commit = null;
-    Owned successor = call.owned.successor;
-    if (successor != null) {
-      successor.earlier = null;
-      call.owned.successor = null;
-      soon(true);
+    if (!finished) {
+      throw new RequestFailedException(
+          Thread.currentThread().isInterrupted() ? ErrorCode.INTERRUPTED : ErrorCode.REQUEST_TIMEOUT,
+          "the commit is still in progress: " + partitions.stream().filter(waiting).map(AssignedPartition::health).toList(),
+          Outcome.UNKNOWN, null);
     }
   }
 
-  void close() {
-    calls.close();
+  /** Commits a snapshot of a partition's progress. */
+  private final class CommitCall extends SessionCall<CommitPartition, CommitResult> {
+    private final CommitPartition entry;
+    private final long version;
+
+    CommitCall(AssignedPartition partition, boolean release) {
+      super(format, session, partition);
+      ProcessedOffsets offsets = partition.progress.current();
+      CommitPartition.Builder commit = CommitPartition.newBuilder().setTopicId(partition.topicId()).setPartition(partition.name.partition())
+          .setClaimEpoch(partition.assignment.claimEpoch()).setOffset(offsets.committed())
+          .setRewind(partition.rewind || (release && partition.rewindOnRelease)).setRelease(release);
+      for (ProcessedRange range : offsets.above()) {
+        commit.addProcessed(OffsetRange.newBuilder().setFirst(range.first()).setEnd(range.end()));
+      }
+      this.entry = commit.build();
+      this.version = partition.progress.version();
+    }
+
+    @Override
+    protected CommitPartition entry(ByteString topicId) {
+      return entry;
+    }
+
+    /** After a seek, the outcome must still be resolved so that this commit cannot undo the seek. */
+    @Override
+    protected boolean isWanted() {
+      return session.lock.get(() -> {
+        AssignedPartition current = session.partitions.get(target.name);
+        return current == target || (current != null && current.predecessor == target);
+      });
+    }
+
+    @Override
+    void succeeded(CommitResult result) {
+      target.rewind = false;
+      target.committedVersion = version;
+      session.onCommitted(target);
+      if (entry.getRelease()) {
+        session.onReleased(target);
+      } else if (target.commitDue) {
+        flush(List.of(target));
+      }
+    }
+
+    @Override
+    void rejected(MillraceException error) {
+      if (entry.getRelease()) {
+        session.lose(target, error.getMessage());
+        return;
+      }
+      target.commitBackoff = true;
+      session.schedule(() -> {
+        target.commitBackoff = false;
+        flush(List.of(target));
+      }, REJECTED_RETRY_NANOS);
+    }
   }
 }

@@ -1,16 +1,21 @@
 package io.millrace.client.internal.group;
 
-import java.util.concurrent.atomic.LongAdder;
+import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.internal.fetch.Fetcher;
 
-/** What {@link io.millrace.client.consumer.ConsumerStats} shows. Threads: any. */
-final class Counters {
-  final LongAdder handled = new LongAdder();
-  final LongAdder failed = new LongAdder();
-  final LongAdder retriedInPlace = new LongAdder();
-  final LongAdder toRetryTopics = new LongAdder();
-  final LongAdder deadLetters = new LongAdder();
-  final LongAdder dropped = new LongAdder();
-  final LongAdder lostBeforeClaim = new LongAdder();
-  final LongAdder staleResults = new LongAdder();
-  final LongAdder commits = new LongAdder();
+/** The running totals behind {@link ConsumerStats}. Guarded by the session lock. */
+public final class Counters {
+  public long handled;
+  public long failed;
+  public long retriedInPlace;
+  public long toRetryTopics;
+  public long deadLetters;
+  public long dropped;
+  long lostBeforeClaim;
+  long staleResults;
+  long commits;
+
+  public ConsumerStats snapshot(Fetcher fetcher, long circuitOpened) {
+    return new ConsumerStats(handled, failed, retriedInPlace, toRetryTopics, deadLetters, dropped, lostBeforeClaim + fetcher.recordsLost(), staleResults, fetcher.unacknowledged(), fetcher.maxUnacknowledged(), commits, circuitOpened);
+  }
 }

@@ -1,433 +1,667 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.fetch.Fetcher;
-import io.millrace.client.internal.group.Membership.Assigned;
-import io.millrace.client.internal.group.Membership.Changes;
-import io.millrace.client.internal.group.Membership.PartitionId;
-import io.millrace.client.internal.group.Owned.State;
-import io.millrace.client.internal.util.Ticks;
-import io.millrace.common.MillraceException;
-import io.millrace.common.TopicPartition;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.UUID;
+import java.util.function.BooleanSupplier;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.ClusterView;
+import java.util.Collection;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
-import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.BiConsumer;
-import java.util.function.Consumer;
-import java.util.function.Function;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.common.ErrorCode;
+import io.millrace.client.internal.fetch.Fetcher;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import java.util.Map;
+import io.millrace.protocol.message.MemberNote;
+import io.millrace.common.MillraceException;
+import java.util.Optional;
+import io.millrace.common.Outcome;
+import java.util.function.Predicate;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.protocol.batch.RecordView;
+import java.util.Set;
+import io.millrace.client.internal.util.Ticks;
+import java.util.concurrent.TimeUnit;
+import io.millrace.common.TopicPartition;
+import io.millrace.client.internal.metadata.TopicView;
+import java.util.TreeSet;
+import java.util.UUID;
+import io.millrace.client.errors.UnknownTopicException;
+
+import io.millrace.client.internal.group.AssignedPartition.AwaitingCommit;
+import io.millrace.client.internal.group.AssignedPartition.State;
+import io.millrace.client.internal.group.Membership.Assigned;
+import io.millrace.client.internal.group.Membership.PartitionId;
+import java.util.function.Consumer;
+import java.util.concurrent.CompletionStage;
 
 /**
- * The partitions of a member: from the answer that assigns one, through its claim, fetching and
- * commits, until it is given back or taken away.
+ * One member's participation in a consumer group. The session claims assigned partitions, moves
+ * their records from the {@link Fetcher} to a {@link Dispatcher}, records acknowledgements, and
+ * releases revoked partitions.
  *
- * <p>Owns: the member's one lock and everything that is guarded by it: membership, partitions, what
- * waits for the application ({@link Work}).
+ * <p>A lost partition delivers no more records, and results that arrive for it later are never
+ * committed: {@link #acknowledge} checks the claim under the same lock that closes the partition.
  *
- * <p>Threads: any. Under the lock nothing waits and nothing is sent: what follows outside is noted
- * with {@link #afterwards} and done when the lock is free. The feed's lock may be taken inside.
- *
- * <p>StaleOwnerStops: a partition that is gone hands over nothing more, and what is still done with
- * its records is never committed: {@link Owned#isAlive} is asked under the lock before anything
- * becomes processed.
+ * <p>Methods require the {@link SessionLock} unless they state otherwise. The fetcher's lock may be
+ * acquired while it is held.
  */
-final class GroupSession {
+public final class GroupSession {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupSession.class);
 
-  /** Gaps that one commit can hold; the protocol's limit. */
-  static final int MAX_SPANS = 1_000;
-
   final ClientContext context;
   final ConsumerConfig config;
-  final String member = UUID.randomUUID().toString();
-  final ReentrantLock lock = new ReentrantLock();
+  final String memberId = UUID.randomUUID().toString();
+  final SessionLock lock = new SessionLock();
+  final Membership membership = new Membership();
+  final Map<TopicPartition, AssignedPartition> partitions = new LinkedHashMap<>();
+  final SubscribedTopics topics;
+  final Commits commits;
 
-  /** Something was completed, stored or given back. */
+  /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
-  final Counters counters = new Counters();
-  final Fetcher feed;
-  final SubscribedTopics subscription;
-
-  // Guarded by the lock.
-  final Membership membership = new Membership();
-  final Map<TopicPartition, Owned> partitions = new LinkedHashMap<>();
-  private List<Runnable> afterwards = new ArrayList<>();
-  private boolean closing;
-  MillraceException fatal;
-
-  private final Work work;
-  private final Intake intake;
-  private final ListenerCalls listener;
-  private final MemberTalk talk;
+  private final Counters counters = new Counters();
+  private final Fetcher fetcher;
+  private final CoordinatorClient coordinator;
   private final Claims claims;
-  private final Commits commits;
-  private final DeletedTopics deletedTopics;
+  private final Runnable metadataListener = () -> lock.run(this::checkTopics);
+  private final Set<String> missingTopics = new TreeSet<>();
+  private final long startNanos = Ticks.now();
+  private final CompletableFuture<Void> left = new CompletableFuture<>();
+  private Dispatcher dispatcher;
+  private boolean closing;
+  private boolean stopped;
+  private MillraceException fatalError;
 
-  /**
-   * @param work makes the application's side
-   */
-  GroupSession(ClientContext context, ConsumerConfig config, Function<GroupSession, Work> work) {
+  /** Connects the fetcher's records to their partition. */
+  private record PartitionFilter(SessionLock lock, AssignedPartition partition) implements Fetcher.Filter {
+    @Override
+    public long check(RecordView record) {
+      return lock.get(() -> partition.admit(record));
+    }
+  }
+
+  public GroupSession(ClientContext context, ConsumerConfig config) {
     this.context = context;
     this.config = config;
-    this.subscription = new SubscribedTopics(config);
-    ReaderConfig fetch =
-        new ReaderConfig()
-            .withPrefetchRecords(config.prefetch().records())
-            .withPrefetchBytes(config.prefetch().bytes())
-            .withOnLost(config.onLost());
-    this.feed =
-        new Fetcher(context, fetch, config.prefetch().perPartition(), config.group(), member);
+    this.topics = new SubscribedTopics(config);
+    ReaderConfig fetchConfig = ReaderConfig.builder().prefetch(config.prefetch()).dataLossPolicy(config.dataLossPolicy()).build();
+this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
-    this.talk = new MemberTalk(this);
-    this.intake = new Intake(this);
-    this.listener = new ListenerCalls(context.callbacks(), config);
-    this.work = work.apply(this);
-    this.deletedTopics = new DeletedTopics(this);
+    this.coordinator = new CoordinatorClient(this);
   }
 
-  void start() {
+  /** Joins the group. Called once, without the lock. */
+  public void start(Dispatcher dispatcher) {
+    this.dispatcher = dispatcher;
+    context.metadata().addListener(metadataListener);
     config.topics().forEach(context.metadata()::want);
-    talk.heartbeats().start();
+    lock.run(this::joinGroup);
   }
 
-  /** Nothing more is asked of any broker. */
-  void stop() {
-    deletedTopics.close();
-    claims.close();
-    commits.close();
-    feed.close();
+  public SessionLock lock() { return lock; }
+
+  public ConsumerConfig config() { return config; }
+
+  public Fetcher fetcher() { return fetcher; }
+
+  public Counters counters() { return counters; }
+
+  /** Runs a task under the lock after a delay, unless the client is closed first. */
+  public void schedule(Runnable task, long delayNanos) {
+    context.schedule(() -> lock.run(task), delayNanos);
   }
 
-  // ------------------------------------------------------------------------------ locking
+  // Assignment
 
-  void locked(Runnable action) {
-    lock.lock();
-    try {
-      action.run();
-    } finally {
-      unlock();
-    }
+  public void joinGroup() {
+    coordinator.start();
   }
 
-  /** For who took the lock by itself: as at the end of {@link #locked}. */
-  void unlock() {
-    List<Runnable> todo = List.of();
-    if (lock.getHoldCount() == 1 && !afterwards.isEmpty()) {
-      todo = afterwards;
-      afterwards = new ArrayList<>();
-    }
-    lock.unlock();
-    todo.forEach(Runnable::run);
-  }
-
-  /** Under the lock. */
-  boolean hasSomethingAfterwards() {
-    return !afterwards.isEmpty();
-  }
-
-  /** Under the lock: done when it is free. */
-  void afterwards(Runnable action) {
-    afterwards.add(action);
-  }
-
-  /** Under the lock. */
-  void tellListener(Consumer<RebalanceListener> what) {
-    afterwards(() -> listener.tell(what));
-  }
-
-  /** Under the lock: the listener hears the end of what it heard the beginning of. */
-  private void tellEnd(Owned owned, BiConsumer<RebalanceListener, TopicPartition> end) {
-    if (owned.told) {
-      owned.told = false;
-      tellListener(l -> end.accept(l, owned.partition));
-    }
-  }
-
-  // ------------------------------------------------------------------------------ assignment
-
-  /** Under the lock. */
-  void apply(Changes changes) {
-    changes.lost().forEach(id -> lost(byId(id), "the coordinator has removed this member"));
-    changes.release().forEach(id -> release(byId(id)));
-    changes.claim().forEach(this::claim);
-    changed.signalAll();
-  }
-
-  private Owned byId(PartitionId id) {
-    for (Owned owned : partitions.values()) {
-      if (owned.id.equals(id)) {
-        return owned;
-      }
-    }
-    return null;
-  }
-
-  private void claim(Assigned assigned) {
-    SubscribedTopics.Place place = subscription.place(assigned.topic());
-    TopicPartition partition = new TopicPartition(assigned.topic(), assigned.id().partition());
-    Owned namesake = partitions.get(partition);
-    if (namesake != null && !namesake.id.equals(assigned.id())) {
-      topicDeleted(namesake);
-    }
-    Owned owned = owned(partition, assigned.id(), assigned.claimEpoch(), place);
-    owned.fromStart = assigned.fromStart();
-    claims.begin(owned);
-    if (closing) {
-      release(owned);
-    }
-  }
-
-  /** Under the lock: the same partition and claim from its beginning on. */
-  Owned anew(Owned before) {
-    SubscribedTopics.Place place = new SubscribedTopics.Place(before.baseTopic, before.stage);
-    Owned again = owned(before.partition, before.id, before.claimEpoch, place);
-    again.paused = before.paused;
-    again.fromStart = before.fromStart;
-    again.told = before.told;
-    return again;
-  }
-
-  private Owned owned(TopicPartition tp, PartitionId id, long epoch, SubscribedTopics.Place place) {
-    boolean redeliver = config.ackMode() != AckMode.AT_MOST_ONCE;
-    Owned owned =
-        new Owned(tp, id, epoch, place.baseTopic(), place.stage(), lock, redeliver, config.group());
-    Owned before = partitions.put(tp, owned);
-    if (before != null) {
-      owned.paused = before.paused;
-    }
-    return owned;
-  }
-
-  /** Under the lock: nothing more is handed over; what the application has is finished first. */
-  private void release(Owned owned) {
-    if (owned == null || owned.state == State.GONE || owned.state == State.RELEASING) {
-      return;
-    }
-    boolean claimed = owned.state == State.ACTIVE;
-    owned.state = State.RELEASING;
-    owned.releasingSinceNanos = Ticks.now();
-    if (claimed) {
-      owned.stopFeed();
-      withdraw(owned);
-      commits.pump(true);
-    } else if (owned.claim == null) {
-      // Where to start is still looked up, so nothing is claimed.
-      released(owned);
-    } else {
-      claims.wakeUp();
-    }
-  }
-
-  /** Under the lock: given back, or there was nothing to give back. */
-  void released(Owned owned) {
-    if (owned.state == State.GONE) {
-      return;
-    }
-    gone(owned);
-    tellEnd(owned, RebalanceListener::onReleased);
-    membership.released(owned.id, owned.claimEpoch).forEach(this::claim);
-    afterwards(() -> talk.heartbeats().now());
-  }
-
-  /** Under the lock: the claim was refused because of a newer one. */
-  void claimRefused(Owned owned, long fenceEpoch) {
-    gone(owned);
-    tellEnd(owned, RebalanceListener::onLost);
-    membership.rejected(owned.id, owned.claimEpoch, fenceEpoch).forEach(this::claim);
-    afterwards(() -> talk.heartbeats().now());
-  }
-
-  /** Under the lock: of its records nothing more can be stored, and nobody will have them next. */
-  void topicDeleted(Owned owned) {
-    lost(owned, "its topic was deleted");
-    membership.released(owned.id, owned.claimEpoch).forEach(this::claim);
-    afterwards(() -> talk.heartbeats().now());
-  }
-
-  /** Under the lock: at once, whatever is still under way. */
-  private void lost(Owned owned, String why) {
-    if (owned == null || owned.state == State.GONE) {
-      return;
-    }
-    LOG.info("{} is lost to group {}: {}", owned.partition, config.group(), why);
-    gone(owned);
-    tellEnd(owned, RebalanceListener::onLost);
-  }
-
-  /** Under the lock: of this life of the partition nothing more is handed over or stored. */
-  void gone(Owned owned) {
-    owned.state = State.GONE;
-    partitions.remove(owned.partition, owned);
-    owned.stopFeed();
-    withdraw(owned);
-    owned.awaiting.forEach(waiting -> over(waiting.task()));
-    owned.awaiting.clear();
-    // Whatever the application still says of them will not be stored.
-    owned.unacked.values().forEach(this::over);
-    owned.unacked.clear();
-    changed.signalAll();
-  }
-
-  /**
-   * What the application has not seen comes again. In mode at-most-once it is stored as processed
-   * already: the last commit of a partition that is given back takes that back, and of a partition
-   * that is lost it is handled in any case.
-   */
-  private void withdraw(Owned owned) {
-    if (!owned.redelivers() && owned.state == State.GONE) {
-      return;
-    }
-    List<Task> unseen = new ArrayList<>(work.withdraw(owned));
-    owned.awaiting.forEach(waiting -> unseen.add(waiting.task()));
-    owned.awaiting.clear();
-    for (Task task : unseen) {
-      owned.unacked.remove(task.record.offset());
-      over(task);
-    }
-    if (!owned.redelivers() && !unseen.isEmpty() && !owned.reopen(unseen)) {
-      LOG.warn(
-          "{} records of {} were stored as processed and are not handled: no commit has room for"
-              + " so many gaps",
-          unseen.size(),
-          owned.partition);
-      counters.dropped.add(unseen.size());
-    }
-  }
-
-  /** Under the lock: it is not handled, and not processed either; it comes again somewhere. */
-  void over(Task task) {
-    if (!task.over) {
-      task.over = true;
-      task.owned.withApplication--;
-      task.part.release(task.parked ? 0 : 1, 0);
-    }
-  }
-
-  /** Under the lock: not processed, and handled by whoever has the partition next. */
-  void givenBack(Task task) {
-    over(task);
-    task.owned.unacked.remove(task.record.offset());
-    commits.soon(task.owned.state == State.RELEASING);
-    changed.signalAll();
-  }
-
-  /**
-   * Under the lock: the broker does not know the claim any more, or the place in the log. The claim
-   * is made again, and its answer says where to go on, or that somebody else has the partition.
-   */
-  void claimAgain(Owned owned, String why, boolean tellLost) {
-    if (owned.state == State.GONE) {
-      return;
-    }
-    LOG.warn("{} of group {} is claimed again: {}", owned.partition, config.group(), why);
-    boolean releasing = owned.state == State.RELEASING;
-    gone(owned);
-    if (tellLost || releasing) {
-      tellEnd(owned, RebalanceListener::onLost);
-    }
-    if (releasing) {
-      membership.released(owned.id, owned.claimEpoch).forEach(this::claim);
-      afterwards(() -> talk.heartbeats().now());
-      return;
-    }
-    claims.begin(anew(owned));
-  }
-
-  // ------------------------------------------------------------------------------ records
-
-  /** Under the lock: what the application was to do with it is done, or it was moved elsewhere. */
-  void completed(Task task) {
-    Owned owned = task.owned;
-    if (task.over) {
-      counters.staleResults.increment();
-      return;
-    }
-    task.over = true;
-    owned.withApplication--;
-    if (owned.isAlive()) {
-      if (owned.redelivers()) {
-        owned.unacked.remove(task.record.offset());
-        owned.progress.done(task.record.offset());
-        if (owned.full && owned.progress.mayTake()) {
-          // The hold ends where it was set: on the thread that takes, after it has taken.
-          feed.wakeup();
-        }
-      }
-      task.part.release(task.parked ? 0 : 1, owned.progress.committed());
-      commits.soon(owned.state == State.RELEASING);
-    } else {
-      task.part.release(task.parked ? 0 : 1, 0);
-      if (owned.redelivers()) {
-        counters.staleResults.increment();
-      }
-    }
-    changed.signalAll();
-  }
-
-  // ------------------------------------------------------------------------------ the application
-
-  /** Under the lock. */
-  void feed(Owned owned) {
-    owned.part =
-        feed.add(
-            owned.partition,
-            owned.id.topicId(),
-            owned.progress.position(),
-            owned.claimEpoch,
-            owned);
-    if (owned.paused) {
-      owned.part.pause();
-    }
-  }
-
-  /** Under the lock: out of the group at once, as if the coordinator had said so. */
-  void giveUpAll() {
+  /** Drops all partitions without committing and tells the coordinator. The future never fails. */
+  public CompletableFuture<Void> leaveGroup() {
     apply(membership.removed());
+    return coordinator.leave();
   }
 
-  /** Under the lock: gives everything back; {@link #partitions} is empty when that is done. */
-  void beginClose() {
+  /** Reports a change to the coordinator without waiting for the next regular heartbeat. */
+  public void heartbeatNow() {
+    coordinator.heartbeatNow();
+  }
+
+  void apply(Membership.Changes changes) {
+    changes.lost().forEach(id -> find(id).ifPresent(p -> lose(p, "the membership has ended")));
+    changes.release().forEach(id -> find(id).ifPresent(this::beginRelease));
+    changes.claim().forEach(this::claim);
+  }
+
+  private Optional<AssignedPartition> find(PartitionId id) {
+    return partitions.values().stream().filter(p -> p.assignment.id().equals(id)).findFirst();
+  }
+
+  private void claim(Assigned assignment) {
+    var partition = new AssignedPartition(assignment, topics.originOf(assignment.topic()), config);
+    AssignedPartition sameName = partitions.get(partition.name);
+    if (sameName != null && !sameName.topicId().equals(partition.topicId())) {
+      lose(sameName, "the topic was deleted and recreated");
+    }
+    partitions.put(partition.name, partition);
+    fetcher.expectPartitions(membership.held());
+claims.start(partition);
+    if (closing) {
+      beginRelease(partition);
+    }
+  }
+
+  /** Starts consuming a partition from the progress stored by its leader. */
+  void onClaimed(AssignedPartition partition, ClaimResult result) {
+    List<ProcessedRange> ranges = result.getProcessedList().stream().map(range -> new ProcessedRange(range.getFirst(), range.getEnd())).toList();
+    partition.startAt(new ProcessedOffsets(result.getOffset(), ranges), true);
+    if (partition.state == State.RELEASING) {
+      commits.flush();
+      return;
+    }
+    long recordsLost = result.getRecordsLost();
+    if (recordsLost > 0 && config.dataLossPolicy() == DataLossPolicy.SKIP) {
+      LOG.warn("Group {}: retention deleted {} unprocessed records of {}; skipping to offset {}", config.group(), recordsLost, partition, result.getLogStartOffset());
+      counters.lostBeforeClaim += recordsLost;
+      partition.progress.skipTo(result.getLogStartOffset());
+      reportRecordsLost(partition, recordsLost);
+    }
+    startFetching(partition);
+    if (!partition.announced) {
+      partition.announced = true;
+      long offset = partition.progress.position();
+      LOG.info("Group {}: consuming {} from offset {}", config.group(), partition, offset);
+      notifyListener(listener -> listener.onAssigned(partition.name, offset));
+    }
+  }
+
+  private void startFetching(AssignedPartition partition) {
+    partition.state = State.ACTIVE;
+    partition.fetch = fetcher.add(partition.name, partition.topicId(), partition.progress.position(), partition.assignment.claimEpoch(), new PartitionFilter(lock, partition));
+    if (partition.paused) {
+      partition.fetch.pause();
+    }
+    fetcher.wakeup();
+  }
+
+  /** Stops delivery. The final commit follows when the records in flight have finished. */
+  private void beginRelease(AssignedPartition partition) {
+    if (partition.isActive()) {
+      partition.state = State.RELEASING;
+      partition.fetch.remove();
+      withdraw(partition);
+      commits.flush();
+    } else if (partition.state == State.CLAIMING) {
+      // A claim in flight may still be granted, and must then be released.
+      partition.state = State.RELEASING;
+      if (partition.request == null) {
+        lose(partition, "revoked before it was claimed");
+      }
+    }
+  }
+
+  /** Completes a release after its final commit has succeeded. */
+  void onReleased(AssignedPartition partition) {
+    close(partition);
+    announceEnd(partition, listener -> listener.onReleased(partition.name));
+    returnToCoordinator(partition);
+  }
+
+  /** Gives up a partition immediately, without a final commit. */
+  void lose(AssignedPartition partition, String reason) {
+    LOG.info("Group {}: lost {}: {}", config.group(), partition, reason);
+    closeAsLost(partition);
+    announceEnd(partition, listener -> listener.onLost(partition.name));
+    returnToCoordinator(partition);
+  }
+
+  /** Reports a newer claim to the coordinator, which issues a higher epoch or another owner. */
+  void onClaimFenced(AssignedPartition partition, long fenceEpoch) {
+    Assigned assignment = partition.assignment;
+    List<Assigned> next = membership.rejected(assignment.id(), assignment.claimEpoch(), fenceEpoch);
+    lose(partition, "fenced by claim epoch " + fenceEpoch);
+    next.forEach(this::claim);
+  }
+
+  /**
+   * Repeats the claim after the leader has rejected the claim epoch or the position. The response
+   * either gives the offset to continue from or shows that another member owns the partition.
+   */
+  void reclaim(AssignedPartition partition, MillraceException error) {
+    if (partition.state == State.RELEASING) {
+      lose(partition, error.getMessage());
+      return;
+    }
+    LOG.warn("Group {}: claiming {} again: {}", config.group(), partition, error.getMessage());
+    closeAsLost(partition);
+    if (error.code() == ErrorCode.CLAIM_FENCED || partition.hasUncommittedAcks()) {
+      announceEnd(partition, listener -> listener.onLost(partition.name));
+    }
+    claims.start(replace(partition));
+  }
+
+  private AssignedPartition replace(AssignedPartition closed) {
+    var next = new AssignedPartition(closed.assignment, topics.originOf(closed.name.topic()), config);
+    next.paused = closed.paused;
+    next.announced = closed.announced;
+    partitions.put(next.name, next);
+    return next;
+  }
+
+  private void returnToCoordinator(AssignedPartition partition) {
+    Assigned assignment = partition.assignment;
+    membership.released(assignment.id(), assignment.claimEpoch()).forEach(this::claim);
+fetcher.expectPartitions(membership.held());
+    heartbeatNow();
+  }
+
+  private void closeAsLost(AssignedPartition partition) {
+    partition.lost = true;
+    if (partition.hasUncommittedAcks()) {
+      commits.onProgressLost(partition);
+    }
+    close(partition);
+  }
+
+  private void close(AssignedPartition partition) {
+    partition.state = State.CLOSED;
+    partitions.remove(partition.name, partition);
+    if (partition.fetch != null) {
+      partition.fetch.remove();
+    }
+    if (partition.atMostOnce) {
+      // Queued records are already committed. No other member will get them, so they stay queued.
+      partition.awaitingCommit.forEach(awaiting -> awaiting.record().settle());
+      partition.awaitingCommit.clear();
+    } else {
+      withdraw(partition);
+    }
+    if (config.ackMode() == AckMode.MANUAL) {
+      // Later acknowledgements are rejected and cannot release the credit.
+      List.copyOf(partition.pending.values()).forEach(PendingRecord::settle);
+    }
+    changed.signalAll();
+  }
+
+  /** Leaves the records that the application has not seen to the partition's next owner. */
+  private void withdraw(AssignedPartition partition) {
+    List<PendingRecord> undelivered = new ArrayList<>(dispatcher.withdraw(partition));
+    partition.awaitingCommit.forEach(awaiting -> undelivered.add(awaiting.record()));
+    partition.awaitingCommit.clear();
+    undelivered.forEach(PendingRecord::settle);
+    if (partition.atMostOnce && !undelivered.isEmpty()) {
+      List<Long> offsets = undelivered.stream().map(each -> each.record().offset()).toList();
+      partition.rewindOnRelease = partition.progress.reopen(offsets);
+      if (!partition.rewindOnRelease) {
+        LOG.warn("Group {}: dropping {} at-most-once records of {}; undoing their commit needs too many gaps", config.group(), offsets.size(), partition);
+        counters.dropped += offsets.size();
+      }
+    }
+  }
+
+  /** Drops the partitions of deleted topics and reports subscribed topics that do not exist. */
+  private void checkTopics() {
+    ClusterView view = context.metadata().view();
+    for (AssignedPartition partition : List.copyOf(partitions.values())) {
+      // The topic was in the metadata when it was claimed, and metadata never moves backwards.
+      TopicView topic = view.topic(partition.name.topic());
+      if (partition.isClaimed() && (topic == null || !topic.id().equals(partition.topicId()))) {
+        lose(partition, "the topic was deleted");
+      }
+    }
+    for (String topic : config.topics()) {
+      if (view.topic(topic) != null) {
+        missingTopics.remove(topic);
+      } else if (context.metadata().saidUnknownNanos(topic) >= startNanos && missingTopics.add(topic)) {
+        String message = missingTopic(topic);
+        LOG.warn("Group {}: {}", config.group(), message);
+        reportError(new UnknownTopicException(topic, message));
+        heartbeatNow();
+      }
+    }
+  }
+
+  private static String missingTopic(String topic) {
+    return "subscribed topic '" + topic + "' does not exist; check the name or create the topic";
+  }
+
+  // Records
+
+  /** Moves fetched records to the dispatcher. Called by one thread at a time, without the lock. */
+  public void takeRecords(int maxRecords) {
+    List<Fetcher.Delivery> fetched = fetcher.take(maxRecords);
+    lock.run(() -> {
+      accept(fetched);
+      List.copyOf(partitions.values()).forEach(this::checkFetchState);
+    });
+  }
+
+  private void accept(List<Fetcher.Delivery> fetched) {
+    List<PendingRecord> records = new ArrayList<>(fetched.size());
+    for (Fetcher.Delivery delivery : fetched) {
+      AssignedPartition partition = ((PartitionFilter) delivery.handle().filter()).partition();
+      if (!partition.isActive()) {
+        delivery.handle().release(1, 0);
+        continue;
+      }
+      PendingRecord record = new PendingRecord(partition, delivery.record());
+      if (partition.atMostOnce) {
+        partition.progress.done(delivery.record().offset());
+        partition.awaitingCommit.add(new AwaitingCommit(record, partition.progress.version()));
+      } else {
+        records.add(record);
+      }
+    }
+    dispatcher.enqueue(records);
+    if (config.ackMode() == AckMode.AT_MOST_ONCE && !fetched.isEmpty()) {
+      commits.flush();
+    }
+  }
+
+  /** Dispatches the at-most-once records that were waiting for a commit. */
+  void onCommitted(AssignedPartition partition) {
+    counters.commits++;
+    List<PendingRecord> records = partition.takeCommitted();
+    if (!records.isEmpty()) {
+      dispatcher.enqueue(records);
+      fetcher.wakeup();
+    }
+  }
+
+  /**
+   * Resumes the partition's fetches if possible, and handles data loss and fetch errors. Only the
+   * thread that takes records resumes a partition. Another thread could do so just before the filter's
+   * pause takes effect, which would stall the partition.
+   */
+  private void checkFetchState(AssignedPartition partition) {
+    if (!partition.isActive()) {
+      return;
+    }
+    partition.gapLimitReached &= !partition.progress.mayTake();
+    if (!partition.gapLimitReached && !partition.paused) {
+      partition.fetch.resume();
+    }
+    partition.progress.skipTo(partition.fetch.position());
+    if (partition.skippedRecords) {
+      partition.skippedRecords = false;
+      commits.onProgress(partition);
+    }
+    long recordsLost = partition.fetch.recordsLost() - partition.reportedRecordsLost;
+    if (recordsLost > 0) {
+      partition.reportedRecordsLost += recordsLost;
+      reportRecordsLost(partition, recordsLost);
+    }
+    MillraceException error = partition.fetch.failure();
+    if (error != null && partition.readError == null) {
+      onFetchError(partition, error);
+    }
+  }
+
+  private void onFetchError(AssignedPartition partition, MillraceException error) {
+    checkTopics(); // The fetcher may notice a deleted topic before the metadata listener runs.
+    if (!partition.isActive()) {
+      return;
+    }
+    if (GroupErrors.requiresNewClaim(error)) {
+      reclaim(partition, error);
+    } else {
+      partition.readError = error;
+      partition.waitingSinceNanos = Ticks.now();
+      LOG.error("Group {}: stopped consuming {}", config.group(), partition, error);
+      reportError(error);
+      heartbeatNow();
+    }
+  }
+
+  /**
+   * Throws the read error of a partition, if there is one.
+   *
+   * @param repeat whether to throw an error that has been thrown before
+   * @param hasQueuedRecords identifies partitions whose earlier records must be delivered first,
+   *     because a seek past the error would skip them
+   */
+  public void throwReadError(boolean repeat, Predicate<AssignedPartition> hasQueuedRecords) {
+    for (AssignedPartition partition : partitions.values()) {
+      boolean due = partition.readError != null && (repeat || !partition.readErrorThrown);
+      if (due && partition.isActive() && partition.awaitingCommit.isEmpty() && !hasQueuedRecords.test(partition)) {
+        partition.readErrorThrown = true;
+        throw partition.readError;
+      }
+    }
+  }
+
+  /** Returns the pending record that the application received as this instance, or null. */
+  public PendingRecord findPending(ConsumerRecord<?, ?> record) {
+    AssignedPartition partition = partitions.get(record.topicPartition());
+    PendingRecord pending = partition == null ? null : partition.pending.get(record.offset());
+    return pending != null && pending.deserialized() == record ? pending : null;
+  }
+
+  /** Marks a record as processed, so that the next commit includes it. */
+  public void acknowledge(PendingRecord record) {
+    AssignedPartition partition = record.partition();
+    if (record.isStale() || record.isSettled()) {
+      counters.staleResults++;
+      if (partition.lost) {
+        commits.onProgressLost(partition);
+      }
+    } else if (!partition.atMostOnce) {
+      partition.progress.done(record.record().offset());
+      partition.acknowledgedVersion = partition.progress.version();
+      if (partition.gapLimitReached && partition.progress.mayTake()) {
+        fetcher.wakeup();
+      }
+    }
+    record.settle();
+    commits.onProgress(partition);
+  }
+
+  /** Leaves a record of a partition that is no longer active to the next owner. */
+  public void abandon(PendingRecord record) {
+    record.settle();
+    commits.onProgress(record.partition());
+  }
+
+  // Operations of the application
+
+  /** Blocks until all acknowledged records are committed. Called without the lock. */
+  public void commit(long timeoutMillis) {
+    commits.commitAndWait(timeoutMillis);
+  }
+
+  public Set<TopicPartition> assignment() {
+    Set<TopicPartition> active = new LinkedHashSet<>(partitions.keySet());
+    active.removeIf(name -> !partitions.get(name).isActive());
+    return active;
+  }
+
+  public void checkAssigned(Collection<TopicPartition> names) {
+    checkOpen();
+    for (TopicPartition name : Checks.notNull("partitions", names)) {
+      if (!partitions.containsKey(name) || !partitions.get(name).isActive()) {
+        throw new IllegalStateException(name + " is not assigned to this consumer; its assignment is " + assignment());
+      }
+    }
+  }
+
+  public void setPaused(Collection<TopicPartition> names, boolean paused) {
+    checkAssigned(names);
+    for (TopicPartition name : names) {
+      AssignedPartition partition = partitions.get(name);
+      partition.paused = paused;
+      if (paused) {
+        partition.fetch.pause();
+      }
+    }
+    fetcher.wakeup();
+  }
+
+  public void seek(Map<TopicPartition, Long> offsets) {
+    checkAssigned(offsets.keySet());
+    offsets.forEach((name, offset) -> {
+      AssignedPartition previous = partitions.get(name);
+      close(previous);
+      AssignedPartition partition = replace(previous);
+      partition.predecessor = previous.request != null ? previous : previous.predecessor;
+      partition.rewind = true;
+      partition.startAt(new ProcessedOffsets(offset, List.of()), false);
+      startFetching(partition);
+    });
+    commits.flush();
+  }
+
+  // Reporting
+
+  /** Returns one line for the member and one for each partition that is not caught up. */
+  public List<String> health() {
+    List<String> lines = new ArrayList<>();
+    String state = closing ? "closed" : coordinator.health();
+    lines.add("group " + config.group() + ": " + (fatalError == null ? state : "failed: " + fatalError.getMessage()));
+    missingTopics.forEach(topic -> lines.add(missingTopic(topic)));
+    if (fetcher.unacknowledged() >= config.prefetch().records()) {
+      lines.add("at the prefetch limit of " + config.prefetch().records() + " unacknowledged records");
+    }
+    List<AssignedPartition> busy = partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();
+    busy.forEach(partition -> lines.add(partition.health()));
+    if (busy.size() < partitions.size()) {
+      lines.add((partitions.size() - busy.size()) + " partitions are caught up");
+    }
+    return lines;
+  }
+
+  List<MemberNote> notes() {
+    MemberNotes notes = new MemberNotes();
+    missingTopics.forEach(topic -> notes.add(startNanos, missingTopic(topic)));
+    for (AssignedPartition partition : partitions.values()) {
+      if (!partition.lastError().isEmpty()) {
+        notes.add(partition, partition.waitingSinceNanos, partition.lastError());
+      }
+    }
+    dispatcher.addNotes(notes);
+    return notes.list();
+  }
+
+  private void reportRecordsLost(AssignedPartition partition, long count) {
+    notifyListener(listener -> listener.onRecordsLost(partition.name, count));
+    commits.onProgress(partition); // Otherwise the next owner would report the same loss.
+  }
+
+  private void announceEnd(AssignedPartition partition, Consumer<RebalanceListener> event) {
+    if (partition.announced) {
+      partition.announced = false;
+      notifyListener(event);
+    }
+  }
+
+  private void notifyListener(Consumer<RebalanceListener> event) {
+    // Queued under the lock, so that events from different threads stay in order.
+    context.callbacks().execute(() -> event.accept(config.rebalanceListener()));
+  }
+
+  private void reportError(MillraceException error) {
+    context.callbacks().execute(() -> config.errorListener().onError(error));
+  }
+
+  // Shutdown
+
+  /** Throws if the member has failed or is closing. */
+  public void checkOpen() {
+    checkNotFailed();
+    if (closing) {
+      throw context.closedError("consumer");
+    }
+  }
+
+  public void checkNotFailed() {
+    if (fatalError != null) {
+      throw fatalError;
+    }
+  }
+
+  public boolean isClosing() { return closing; }
+
+  public boolean isStopped() { return stopped; }
+
+  /** Starts releasing all partitions and accepts no new ones. */
+  public void beginClose() {
+    if (context.errors().hasFailed() && !stopped) {
+      fail(context.closedError("client"));
+    }
     closing = true;
-    new ArrayList<>(partitions.values()).forEach(this::release);
+    List.copyOf(partitions.values()).forEach(this::beginRelease);
+    fetcher.wakeup();
   }
 
-  boolean isClosing() {
-    return closing;
+  /** Waits for the releases, then stops and leaves the group. Called without the lock. */
+  public void finishClose(long timeoutMillis) {
+    lock.run(() -> {
+      if (!await(partitions::isEmpty, timeoutMillis)) {
+        LOG.warn("Group {}: closing without a final commit for {}; uncommitted records will be redelivered", config.group(), partitions.keySet());
+      }
+      stop();
+    });
+    left.join();
   }
 
-  Intake intake() {
-    return intake;
+  /** Stops the member permanently and reports the cause. Other members take over its partitions. */
+  public void fail(Throwable cause) {
+    if (!stopped) {
+    fatalError = cause instanceof MillraceException error ? error : new ClientClosedException("the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
+    stop();
+reportError(fatalError); if (!context.errors().hasFailed()) { context.reportError(fatalError); } }
+LOG.error("Group {}: the consumer has stopped after a fatal error", config.group(), cause);
   }
 
-  Claims claims() {
-    return claims;
+  private void stop() {
+    if (stopped) {
+      return;
+    }
+    stopped = true;
+    closing = true;
+    lock.defer(() -> context.metadata().removeListener(metadataListener));
+    lock.defer(fetcher::close);
+    if (config.instanceId().isEmpty()) {
+      leaveGroup().thenRun(() -> left.complete(null));
+    } else {
+      // A static member keeps its assignment for the next process with the same instance ID.
+      coordinator.stop();
+      apply(membership.removed());
+      lock.defer(() -> left.complete(null));
+    }
+    fetcher.wakeup();
   }
 
-  DeletedTopics deletedTopics() {
-    return deletedTopics;
+  /** Completes when the session has stopped and left the group. Does not require the lock. */
+  public CompletionStage<Void> whenStopped() {
+    return left;
   }
 
-  Commits commits() {
-    return commits;
-  }
-
-  MemberTalk talk() {
-    return talk;
-  }
-
-  Work work() {
-    return work;
+  /** Returns false on a timeout or interrupt. The caller must not have deferred any actions. */
+  boolean await(BooleanSupplier condition, long timeoutMillis) {
+    long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+    while (!condition.getAsBoolean()) {
+      if (Ticks.now() >= deadline || Thread.currentThread().isInterrupted()) {
+        return false;
+      }
+      lock.await(changed, deadline);
+    }
+    return true;
   }
 }

@@ -1,61 +1,54 @@
 package io.millrace.client.internal.group;
 
-import com.google.protobuf.ByteString;
-import io.millrace.protocol.message.MemberNote;
 import java.util.ArrayList;
+import com.google.protobuf.ByteString;
 import java.util.List;
+import io.millrace.protocol.message.MemberNote;
+import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
 
 /**
- * What a member tells its coordinator about why records wait, for people: within the limits of a
- * heartbeat, so what is added first counts most. One thread.
+ * Collects the diagnostics that a heartbeat carries for {@code millrace group why}. Notes beyond the
+ * protocol's limits are dropped or truncated. Start times are in {@link Ticks}.
  */
-final class MemberNotes {
+public final class MemberNotes {
 
-  private static final int MOST_NOTES = 16;
-  private static final int MOST_KEY_BYTES = 256;
-  private static final int MOST_TEXT_CHARS = 256;
+  private static final int MAX_NOTES = 16;
+  private static final int MAX_KEY_BYTES = 256;
+  private static final int MAX_TEXT_CHARS = 256;
 
   private final List<MemberNote> notes = new ArrayList<>();
 
-  /** Holds for every partition of the member. */
-  void ofMember(long nanos, String text) {
-    add(MemberNote.newBuilder().setOffset(-1), nanos, text);
+  /** Adds a note about the whole member. */
+  public void add(long sinceNanos, String text) {
+    add(MemberNote.newBuilder().setOffset(-1), sinceNanos, text);
   }
 
-  void ofPartition(Owned owned, long nanos, String text) {
-    add(
-        MemberNote.newBuilder()
-            .setTopicId(owned.id.topicId())
-            .setPartition(owned.id.partition())
-            .setOffset(-1),
-        nanos,
-        text);
+  void add(AssignedPartition partition, long sinceNanos, String text) {
+    add(about(partition).setOffset(-1), sinceNanos, text);
   }
 
-  void ofRecord(Task task, long nanos, String text) {
-    MemberNote.Builder note =
-        MemberNote.newBuilder()
-            .setTopicId(task.owned.id.topicId())
-            .setPartition(task.record.partition())
-            .setOffset(task.record.offset());
-    byte[] key = task.record.key();
+  public void add(PendingRecord pending, long sinceNanos, String text) {
+    MemberNote.Builder note = about(pending.partition()).setOffset(pending.record().offset());
+    byte[] key = pending.record().key();
     if (key != null) {
-      note.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MOST_KEY_BYTES)));
+      note.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MAX_KEY_BYTES)));
     }
-    add(note, nanos, text);
+    add(note, sinceNanos, text);
   }
 
-  private void add(MemberNote.Builder note, long nanos, String text) {
-    if (notes.size() < MOST_NOTES) {
-      notes.add(
-          note.setSinceMillis(TimeUnit.NANOSECONDS.toMillis(nanos))
-              .setText(text.substring(0, Math.min(text.length(), MOST_TEXT_CHARS)))
-              .build());
+  private void add(MemberNote.Builder note, long sinceNanos, String text) {
+    if (notes.size() < MAX_NOTES) {
+      note.setSinceMillis(TimeUnit.NANOSECONDS.toMillis(Ticks.now() - sinceNanos));
+      notes.add(note.setText(text.substring(0, Math.min(text.length(), MAX_TEXT_CHARS))).build());
     }
+  }
+
+  private static MemberNote.Builder about(AssignedPartition partition) {
+    return MemberNote.newBuilder().setTopicId(partition.topicId()).setPartition(partition.name.partition());
   }
 
   List<MemberNote> list() {
-    return List.copyOf(notes);
+    return notes;
   }
 }

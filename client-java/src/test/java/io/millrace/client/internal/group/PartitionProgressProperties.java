@@ -56,7 +56,7 @@ class PartitionProgressProperties {
       @ForAll long seed,
       @ForAll @IntRange(min = 0, max = LOG_END) int offsets,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
-      @ForAll @IntRange(min = 1, max = 8) int maxSpans) {
+      @ForAll @IntRange(min = 1, max = 8) int maxRanges) {
     Random random = new Random(seed);
     TreeSet<Long> records = new TreeSet<>();
     for (long o = 0; o < offsets; o++) {
@@ -70,7 +70,7 @@ class PartitionProgressProperties {
     int deaths = random.nextInt(6);
     for (int life = 0; life <= deaths; life++) {
       boolean last = life == deaths;
-      live(random, records, last ? null : paused, prefetch, maxSpans, stored, processed, last);
+      live(random, records, last ? null : paused, prefetch, maxRanges, stored, processed, last);
     }
     assertThat(processed).containsAll(records);
     assertThat(stored.processed).isEqualTo(new ProcessedOffsets(LOG_END, List.of()));
@@ -81,16 +81,17 @@ class PartitionProgressProperties {
       TreeSet<Long> records,
       Long paused,
       int prefetch,
-      int maxSpans,
+      int maxRanges,
       Stored stored,
       Set<Long> processed,
       boolean toTheEnd) {
-    PartitionProgress progress = new PartitionProgress(stored.processed, maxSpans);
-    CommitLedger ledger = new CommitLedger(progress, true);
+    PartitionProgress progress = new PartitionProgress(stored.processed, maxRanges);
+    long committedVersion = progress.version();
+long sentVersion = committedVersion;
     Set<Long> storedBefore = new HashSet<>(stored.done);
     List<Long> open = new ArrayList<>();
     int steps = toTheEnd ? Integer.MAX_VALUE : random.nextInt(300);
-    ProcessedOffsets underWay = null;
+    ProcessedOffsets inFlight = null;
     for (int step = 0; step < steps; step++) {
       int what = random.nextInt(4);
       if (what == 0 && open.size() < prefetch && progress.mayTake()) {
@@ -112,23 +113,22 @@ class PartitionProgressProperties {
           processed.add(offset);
           assertThat(progress.done(offset)).isTrue();
         }
-      } else if (what == 2 && underWay == null) {
-        underWay = ledger.next();
-      } else if (what == 3 && underWay != null) {
+      } else if (what == 2 && inFlight == null && progress.version() != committedVersion) {
+        inFlight = progress.current(); sentVersion = progress.version();
+      } else if (what == 3 && inFlight != null) {
         if (random.nextInt(4) == 0) {
           // The response is lost, so the commit may or may not be stored.
           if (random.nextBoolean()) {
-            stored.store(underWay);
+            stored.store(inFlight);
           }
-          ledger.failed();
+          
         } else {
-          stored.store(underWay);
-          ledger.stored(underWay);
-          assertThat(ledger.storedOffset()).isEqualTo(underWay.committed());
+          stored.store(inFlight);
+          committedVersion = sentVersion;
         }
-        underWay = null;
+        inFlight = null;
       }
-      assertThat(progress.current().above().size()).isLessThanOrEqualTo(maxSpans);
+      assertThat(progress.current().above().size()).isLessThanOrEqualTo(maxRanges);
       if (toTheEnd && stored.processed.equals(new ProcessedOffsets(LOG_END, List.of()))) {
         break;
       }

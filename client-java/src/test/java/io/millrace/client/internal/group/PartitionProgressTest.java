@@ -142,38 +142,4 @@ class PartitionProgressTest {
     assertThat(progress.done(0)).isFalse();
   }
 
-  @Test
-  void oneCommitIsUnderWayAndTheNextCarriesTheNewest() {
-    PartitionProgress progress = from(0);
-    CommitLedger ledger = new CommitLedger(progress, true);
-    assertThat(ledger.next()).isNull();
-
-    take(progress, 0, 1, 2);
-    progress.done(0);
-    ProcessedOffsets first = ledger.next();
-    assertThat(first.committed()).isEqualTo(1);
-    progress.done(1);
-    progress.done(2);
-    assertThat(ledger.next()).isNull();
-    assertThat(ledger.isClean()).isFalse();
-
-    ledger.stored(first);
-    assertThat(ledger.storedOffset()).isEqualTo(1);
-    assertThat(ledger.isClean()).isFalse();
-    ProcessedOffsets second = ledger.next();
-    assertThat(second.committed()).isEqualTo(3);
-    ledger.failed();
-    assertThat(ledger.storedOffset()).isEqualTo(1);
-    ProcessedOffsets again = ledger.next();
-    assertThat(again).isEqualTo(second);
-    ledger.stored(again);
-    assertThat(ledger.isClean()).isTrue();
-    assertThat(ledger.next()).isNull();
-  }
-
-  @Test
-  void aPlaceToBeginThatIsNotStoredYetIsCommittedFirst() {
-    CommitLedger ledger = new CommitLedger(from(70), false);
-    assertThat(ledger.next()).isEqualTo(new ProcessedOffsets(70, List.of()));
-  }
 }

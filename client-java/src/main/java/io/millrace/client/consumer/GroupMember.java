@@ -1,0 +1,116 @@
+package io.millrace.client.consumer;
+
+import java.util.Collection;
+import io.millrace.client.errors.CommitFailedException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import io.millrace.common.MillraceException;
+import io.millrace.client.admin.OffsetSpec;
+import java.util.Set;
+import io.millrace.common.TopicPartition;
+
+/**
+ * The operations that {@link Consumer} and {@link Subscription} have in common.
+ *
+ * <p>The members of a consumer group divide the partitions of their topics among themselves. Each
+ * member commits its progress in the background. A commit can contain gaps, so a slow record does
+ * not hold back later ones, and only unprocessed records are redelivered after a restart.
+ *
+ * <p>Broker failures and leader changes are retried internally. These methods are thread-safe.
+ */
+public interface GroupMember extends AutoCloseable {
+
+  /**
+   * Acknowledges a record in {@link AckMode#MANUAL}. Records may be acknowledged in any order.
+   *
+   * @param record the instance that this member delivered
+   * @return false if the record was already acknowledged or will be redelivered, for example
+   *     because its partition was lost
+   * @throws IllegalStateException in any other acknowledgement mode
+   */
+  boolean ack(ConsumerRecord<?, ?> record);
+
+  /**
+   * Blocks until every record acknowledged so far is committed. A {@link Consumer} first
+   * acknowledges the records of its last poll, except in {@link AckMode#MANUAL}.
+   *
+   * @throws CommitFailedException if a partition with processed but uncommitted records has been
+   *     lost since the previous call. Those records may be redelivered. The member remains usable.
+   * @throws MillraceException with {@code REQUEST_TIMEOUT} or {@code INTERRUPTED} if the wait ends
+   *     early. The commit continues in the background.
+   */
+  void commit(Duration timeout);
+
+  /** Returns the partitions that this member is currently consuming. */
+  Set<TopicPartition> assignment();
+
+  /**
+   * Stops taking new records from the partitions. Records already queued are still delivered.
+   *
+   * @throws IllegalStateException if a partition is not assigned to this member
+   */
+  void pause(Collection<TopicPartition> partitions);
+
+  /** Reverses {@link #pause}. */
+  void resume(Collection<TopicPartition> partitions);
+
+  /**
+   * Stops delivering records with the given serialized key.
+   *
+   * @throws IllegalStateException unless the ordering is {@link Ordering#KEY}
+   */
+  void pauseKey(String topic, byte[] key);
+
+  /**
+   * Resumes a paused or quarantined key.
+   *
+   * @param topic the topic that the records were originally produced to
+   * @return false if the key was neither paused nor quarantined
+   */
+  boolean resumeKey(String topic, byte[] key);
+
+  /** Returns the paused and quarantined keys. */
+  List<PausedKey> pausedKeys();
+
+  /**
+   * Continues from {@code offset} and commits it, even if it is below the committed offset.
+   *
+   * @throws IllegalStateException if the partition is not assigned to this member
+   */
+  void seek(TopicPartition partition, long offset);
+
+  /**
+   * Looks up an offset in each partition, then seeks either all of the partitions or none. Blocks
+   * for at most the client's request timeout.
+   *
+   * @return the new position of each partition
+   * @throws IllegalStateException if a partition is not assigned to this member
+   * @throws MillraceException if the lookup fails
+   */
+  Map<TopicPartition, Long> seek(Collection<TopicPartition> partitions, OffsetSpec target);
+
+  /** Describes the member's state and anything that delays records. The format may change. */
+  String health();
+
+  /** Returns a snapshot of the member's counters. */
+  ConsumerStats stats();
+
+  /** Calls {@link #close(Duration)} with a timeout of 30 seconds. */
+  @Override
+  default void close() {
+    close(Duration.ofSeconds(30));
+  }
+
+  /**
+   * Stops delivery, waits for records in flight, commits, and leaves the group. The records of a
+   * {@link Consumer}'s last poll are redelivered unless {@link #commit} was called.
+   *
+   * <p>When called from a handler, this method returns immediately and closing continues in the
+   * background.
+   *
+   * @param timeout how long to wait for records in flight and the final commit. Handlers that are
+   *     still running are then interrupted and given a few more seconds to exit.
+   */
+  void close(Duration timeout);
+}

@@ -1,0 +1,41 @@
+package io.millrace.client.consumer;
+
+import java.time.Duration;
+import io.millrace.common.MillraceException;
+
+/**
+ * A consumer group member that calls a {@link RecordHandler} on its own worker threads.
+ *
+ * <pre>{@code
+ * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").workers(16).build();
+ * Subscription subscription =
+ *     client.subscribe(
+ *         config, Serdes.string(), Serdes.string(), record -> bill(record.key(), record.value()));
+ * Runtime.getRuntime().addShutdownHook(new Thread(subscription::close));
+ * subscription.awaitTermination(); // Workers are daemon threads.
+ * }</pre>
+ *
+ * <p>By default, records with the same key run in order and different keys run in parallel, so
+ * there can be more workers than partitions. Partitions share the workers fairly.
+ *
+ * <p>An exception from the handler or a serde is logged and passed to the {@link FailurePolicy}. A
+ * partition that cannot be read is reported to the {@linkplain ConsumerConfig.Builder#errorListener
+ * error listener} and waits for a seek, while other partitions continue. A fatal error, including
+ * an {@link Error} from the handler, is reported in the same way and terminates the subscription.
+ */
+public interface Subscription extends GroupMember {
+
+  /**
+   * Blocks until the subscription has been closed or has failed.
+   *
+   * @throws MillraceException if a fatal error terminated the subscription
+   */
+  void awaitTermination() throws InterruptedException;
+
+  /**
+   * Like {@link #awaitTermination()}, with a timeout.
+   *
+   * @return false if the subscription is still running
+   */
+  boolean awaitTermination(Duration timeout) throws InterruptedException;
+}

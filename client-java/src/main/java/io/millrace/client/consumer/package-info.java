@@ -1,0 +1,13 @@
+/**
+ * Reading records, alone or as a member of a consumer group.
+ *
+ * <ul>
+ *   <li>{@link Subscription} calls a {@link RecordHandler} on worker threads. Start here.
+ *   <li>{@link Consumer} returns records from a poll loop that the application runs.
+ *   <li>{@link Reader} reads chosen partitions without a group and commits nothing.
+ * </ul>
+ *
+ * <p>{@link ConsumerConfig} configures the first two, and its {@link FailurePolicy} controls
+ * retries and dead letters.
+ */
+package io.millrace.client.consumer;

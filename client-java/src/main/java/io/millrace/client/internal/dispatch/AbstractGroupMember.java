@@ -1,0 +1,171 @@
+package io.millrace.client.internal.dispatch;
+
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.ClientContext;
+import java.util.Collection;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.internal.group.Dispatcher;
+import io.millrace.common.ErrorCode;
+import java.util.concurrent.ExecutionException;
+import io.millrace.client.consumer.GroupMember;
+import io.millrace.client.internal.group.GroupSession;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import io.millrace.client.internal.group.MemberNotes;
+import io.millrace.common.MillraceException;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.consumer.Ordering;
+import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.internal.group.SessionLock;
+import java.util.Set;
+import io.millrace.common.TopicPartition;
+
+/** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
+public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
+
+  final ConsumerConfig config;
+  final GroupSession session;
+  final SessionLock lock;
+  final TaskScheduler scheduler;
+
+  private final ClientContext context;
+  private final FailurePublisher publisher;
+  private final Serde<K> keySerde;
+  private final Serde<V> valueSerde;
+
+  AbstractGroupMember(ClientContext context, ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, FailurePublisher publisher) {
+    this.context = context;
+    this.config = Checks.notNull("config", config);
+    this.keySerde = Checks.notNull("keySerde", keySerde);
+    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
+    this.publisher = publisher;
+    this.session = new GroupSession(context, config);
+    this.lock = session.lock();
+    this.scheduler = new TaskScheduler(session, publisher, this::signalWork);
+  }
+
+  /** Joins the group. {@code onStopped} runs once the member has been closed or has failed. */
+  public void start(Runnable onStopped) {
+    session.whenStopped().thenRun(onStopped);
+    session.whenStopped().thenRunAsync(context.guard(this::releaseResources), context.callbacks());
+    session.start(this);
+  }
+
+  /** Wakes a thread that is waiting for a task. Called under the lock. */
+  abstract void signalWork();
+
+  /** Applies a manual acknowledgement. Called under the lock. */
+  abstract boolean acknowledge(ConsumerRecord<?, ?> record);
+
+  /** Frees the resources of a stopped member. Idempotent, and called without the lock. */
+  void releaseResources() {
+    publisher.close();
+  }
+
+  /** Runs the application's serdes. Called without the lock. */
+  final ConsumerRecord<K, V> deserialize(Task task) {
+    return task.pending.deserialize(keySerde, valueSerde);
+  }
+
+  @Override
+  public final boolean ack(ConsumerRecord<?, ?> record) {
+    Checks.notNull("record", record);
+    if (config.ackMode() != AckMode.MANUAL) {
+      throw new IllegalStateException("ack requires AckMode.MANUAL, not " + config.ackMode());
+    }
+    return lock.get(() -> acknowledge(record));
+  }
+
+  @Override
+  public final Set<TopicPartition> assignment() {
+    return lock.get(session::assignment);
+  }
+
+  @Override
+  public final void pause(Collection<TopicPartition> partitions) {
+    lock.run(() -> session.setPaused(partitions, true));
+  }
+
+  @Override
+  public final void resume(Collection<TopicPartition> partitions) {
+    lock.run(() -> session.setPaused(partitions, false));
+  }
+
+  @Override
+  public final void seek(TopicPartition partition, long offset) {
+    Checks.notNull("partition", partition);
+    Checks.atLeast("offset", offset, 0);
+    lock.run(() -> session.seek(Map.of(partition, offset)));
+  }
+
+  @Override
+  public final Map<TopicPartition, Long> seek(Collection<TopicPartition> partitions, OffsetSpec target) {
+    Checks.notNull("target", target);
+    lock.run(() -> session.checkAssigned(partitions));
+    Map<TopicPartition, OffsetSpec> specs = new HashMap<>();
+    partitions.forEach(partition -> specs.put(partition, target));
+    Map<TopicPartition, Long> offsets = new HashMap<>();
+    try {
+      context.offsets().lookUp(specs, context.config().requestTimeoutMillis()).get().forEach((partition, found) -> offsets.put(partition, found.offset()));
+    } catch (ExecutionException e) {
+      throw e.getCause() instanceof MillraceException error ? error : new IllegalStateException(e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new MillraceException(ErrorCode.INTERRUPTED, "interrupted before the seek");
+    }
+    lock.run(() -> session.seek(offsets));
+    return Map.copyOf(offsets);
+  }
+
+  @Override
+  public void pauseKey(String topic, byte[] key) {
+    Checks.notNull("key", key);
+    if (config.ordering() != Ordering.KEY) {
+      throw new IllegalStateException("pauseKey requires Ordering.KEY, not " + config.ordering());
+    }
+    lock.run(() -> {
+      session.checkOpen();
+      scheduler.pausedKeys.pause(topic, key);
+    });
+  }
+
+  @Override
+  public final boolean resumeKey(String topic, byte[] key) {
+    return lock.get(() -> {
+      session.checkOpen();
+      signalWork();
+      return scheduler.pausedKeys.resume(topic, key);
+    });
+  }
+
+  @Override
+  public final List<PausedKey> pausedKeys() {
+    return lock.get(scheduler.pausedKeys::list);
+  }
+
+  @Override
+  public final String health() {
+    return String.join("\n", lock.get(this::healthLines));
+  }
+
+  List<String> healthLines() {
+    List<String> lines = session.health();
+    scheduler.addHealth(lines);
+    return lines;
+  }
+
+  @Override
+  public void addNotes(MemberNotes notes) {
+    scheduler.addNotes(notes);
+  }
+
+  @Override
+  public final ConsumerStats stats() {
+    return lock.get(() -> session.counters().snapshot(session.fetcher(), scheduler.circuit.openCount()));
+  }
+}

@@ -1,0 +1,215 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.AckMode;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import com.google.protobuf.ByteString;
+import io.millrace.client.internal.metadata.Call;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.internal.fetch.Fetcher;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.client.internal.util.Ticks;
+import java.util.concurrent.TimeUnit;
+import io.millrace.common.TopicPartition;
+
+import io.millrace.client.internal.group.Membership.Assigned;
+
+/**
+ * One period of consuming a partition. A seek or a repeated claim closes this instance and creates
+ * another, so late results of old records cannot affect the new progress.
+ *
+ * <pre>
+ *   CLAIMING --claim granted--&gt; ACTIVE --revoked--&gt; RELEASING --final commit--&gt; CLOSED
+ *       |                         |                     |                          ^
+ *       +-------------------------+---------------------+-- fenced, deleted, seek -+
+ * </pre>
+ *
+ * <p>Guarded by the session lock.
+ */
+public final class AssignedPartition {
+
+  /** The protocol's limit on processed ranges in one commit. */
+  private static final int MAX_RANGES = 1_000;
+
+  enum State { CLAIMING, ACTIVE, RELEASING, CLOSED }
+
+  /** An at-most-once record that may be delivered once this progress version is committed. */
+  record AwaitingCommit(PendingRecord record, long version) {}
+
+  final Assigned assignment;
+  final TopicPartition name;
+  final boolean atMostOnce;
+  final Map<Long, PendingRecord> pending = new HashMap<>();
+  final ArrayDeque<AwaitingCommit> awaitingCommit = new ArrayDeque<>();
+  private final SubscribedTopics.Origin origin;
+  private final String group;
+
+  State state = State.CLAIMING;
+
+  // Null until the claim is granted.
+  PartitionProgress progress;
+  Fetcher.Handle fetch;
+
+  /** The claim or commit in flight, or null. */
+  Call<?> request;
+
+  /** Why the last claim or commit was rejected, or empty. */
+  String rejection = "";
+
+  /** When the current claim, commit or read error began. */
+  long waitingSinceNanos = Ticks.now();
+
+  /** The error that has stopped fetching until the application seeks, or null. */
+  MillraceException readError;
+
+  boolean readErrorThrown;
+
+  /** The instance before a seek. Its commit in flight must finish before this one commits. */
+  AssignedPartition predecessor;
+
+  /** Whether the next commit replaces the stored progress instead of adding to it. */
+  boolean rewind;
+
+  /** Whether the final commit must undo the commit of undelivered at-most-once records. */
+  boolean rewindOnRelease;
+
+  /** The progress version after the latest acknowledgement. */
+  long acknowledgedVersion;
+
+  /** The progress version of the latest successful commit, or -1 after a seek. */
+  long committedVersion;
+
+  /** Whether another commit must follow the request in flight immediately. */
+  boolean commitDue;
+
+  /** Whether commits are suspended after a rejection. */
+  boolean commitBackoff;
+
+  long reportedRecordsLost;
+  boolean paused;
+
+  /** Whether intake has stopped because a commit could not describe another gap. */
+  boolean gapLimitReached;
+
+  /** Whether records of another group were skipped since the last check. */
+  boolean skippedRecords;
+
+  /** Whether the rebalance listener has been told of the assignment. */
+  boolean announced;
+
+  /** Whether this instance was closed by something other than a final commit or a seek. */
+  boolean lost;
+
+  AssignedPartition(Assigned assignment, SubscribedTopics.Origin origin, ConsumerConfig config) {
+    this.assignment = assignment;
+    this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
+    this.origin = origin;
+    this.group = config.group();
+    this.atMostOnce = config.ackMode() == AckMode.AT_MOST_ONCE;
+  }
+
+  /** Returns the topic that the records were originally produced to. */
+  public String originTopic() {
+    return origin.topic();
+  }
+
+  /** Returns the number of this retry topic, or 0 for an ordinary topic. */
+  public int retryStage() {
+    return origin.retryStage();
+  }
+
+  public boolean isActive() {
+    return state == State.ACTIVE;
+  }
+
+  /** Returns whether progress can be committed. */
+  public boolean isClaimed() {
+    return progress != null && state != State.CLOSED;
+  }
+
+  ByteString topicId() {
+    return assignment.id().topicId();
+  }
+
+  void startAt(ProcessedOffsets start, boolean committed) {
+    progress = new PartitionProgress(start, MAX_RANGES);
+    committedVersion = committed ? progress.version() : -1;
+  }
+
+  boolean hasUncommittedAcks() {
+    return committedVersion < acknowledgedVersion;
+  }
+
+  /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */
+  long admit(RecordView record) {
+    if (!isActive() || paused) {
+      return Ticks.NEVER;
+    }
+    if (record.offset() < progress.position() || progress.isInherited(record.offset())) {
+      return Fetcher.Filter.SKIP;
+    }
+    if (!progress.mayTake()) {
+      gapLimitReached = true;
+      return Ticks.NEVER;
+    }
+    if (retryStage() > 0) {
+      if (!FailureHeaders.belongsTo(group, record.headers())) {
+        progress.take(record.offset());
+        progress.done(record.offset());
+        skippedRecords = true;
+        return Fetcher.Filter.SKIP;
+      }
+      long delayMillis = FailureHeaders.dueAt(record.headers()) - System.currentTimeMillis();
+      if (delayMillis > 0) {
+        return Ticks.now() + TimeUnit.MILLISECONDS.toNanos(delayMillis);
+      }
+    }
+    progress.take(record.offset());
+    return Fetcher.Filter.DELIVER;
+  }
+
+  /** Removes and returns the at-most-once records that are now committed. */
+  List<PendingRecord> takeCommitted() {
+    List<PendingRecord> committed = new ArrayList<>();
+    while (!awaitingCommit.isEmpty() && awaitingCommit.peek().version() <= committedVersion) {
+      committed.add(awaitingCommit.poll().record());
+    }
+    return committed;
+  }
+
+  /** Returns why the partition cannot be claimed, committed or read, or an empty string. */
+  String lastError() {
+    String error = request == null || request.lastError().isEmpty() ? rejection : request.lastError();
+    if (!error.isEmpty()) {
+      return (progress == null ? "cannot claim: " : "cannot commit: ") + error;
+    }
+    return readError == null ? "" : "cannot read: " + readError.getMessage();
+  }
+
+  /** Returns whether the partition is healthy and only waiting for new records. */
+  boolean isCaughtUp() {
+    return isActive() && !paused && lastError().isEmpty() && progress.open() == 0 && fetch.isIdle();
+  }
+
+  String health() {
+    String text = switch (state) {
+      case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
+      case ACTIVE -> fetch.health() + "; " + progress + (paused ? "; paused" : "");
+      case RELEASING, CLOSED -> name + ": releasing, " + pending.size() + " records in flight";
+    };
+    if (gapLimitReached) {
+      text += "; at the limit of " + MAX_RANGES + " commit gaps, waiting for offset " + progress.oldestOpen();
+    }
+    return lastError().isEmpty() ? text : text + " (" + lastError() + ")";
+  }
+
+  @Override
+  public String toString() {
+    return name.toString();
+  }
+}

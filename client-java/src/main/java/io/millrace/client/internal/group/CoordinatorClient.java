@@ -1,0 +1,239 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.internal.network.Api;
+import java.util.ArrayList;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.BrokerErrorException;
+import io.netty.buffer.ByteBuf;
+import io.millrace.client.internal.metadata.ClusterView;
+import java.util.concurrent.CompletableFuture;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.HeartbeatKind;
+import java.util.List;
+import java.util.Locale;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.common.MillraceException;
+import io.millrace.client.internal.metadata.RequestDriver;
+import io.millrace.client.internal.network.ResponseHandler;
+import java.util.concurrent.TimeUnit;
+
+import io.millrace.client.internal.group.Membership.Assigned;
+import io.millrace.client.internal.group.Membership.Heartbeat;
+import io.millrace.client.internal.group.Membership.PartitionId;
+
+/**
+ * Exchanges heartbeats with the group coordinator. As in KIP-848, a request lists the partitions
+ * that the member holds and the response carries its target assignment.
+ *
+ * <p>A heartbeat is a long poll, and one is always in flight. To report a change immediately, the
+ * member sends a second one, which makes the coordinator complete the first. If the coordinator is
+ * unreachable, the member keeps consuming its partitions while it looks for the next one.
+ *
+ * <p>Runs on the event loop, independently of handlers. Guarded by the session lock.
+ */
+final class CoordinatorClient {
+
+  private static final Logger LOG = LoggerFactory.getLogger(CoordinatorClient.class);
+
+  private static final Backoff BACKOFF = new Backoff(20, 500);
+  private static final int HEARTBEATS_PER_SESSION = 3;
+  private static final long RESPONSE_GRACE_MILLIS = 1_000;
+  private static final long LEAVE_TIMEOUT_MILLIS = 2_000;
+
+  private final GroupSession session;
+  private final ConsumerConfig config;
+  private final Membership membership;
+  private final MetadataCache metadata;
+
+  private boolean running;
+  private boolean urgent;
+  private boolean backingOff;
+  private int inFlight;
+  private int failures;
+  private int idleResponses;
+  private BrokerAddress coordinator;
+  private String lastError = "";
+
+  CoordinatorClient(GroupSession session) {
+    this.session = session;
+    this.config = session.config;
+    this.membership = session.membership;
+    this.metadata = session.context.metadata();
+  }
+
+  void start() {
+    running = true;
+    heartbeatNow();
+  }
+
+  void stop() {
+    running = false;
+  }
+
+  void heartbeatNow() {
+    urgent = true;
+    session.schedule(this::maybeSend, 0);
+  }
+
+  private void maybeSend() {
+    // A closing member that was removed must not rejoin and be assigned partitions again.
+    boolean finished = session.isClosing() && !membership.isJoined();
+    if (!running || finished || backingOff || inFlight > (urgent ? 1 : 0)) {
+      return;
+    }
+    ClusterView view = metadata.view();
+    BrokerAddress address = view.broker(view.coordinator());
+    if (address == null) {
+      backOff("no coordinator is known; brokers: " + metadata.failures(), BACKOFF.nanos(failures));
+      return;
+    }
+    inFlight++;
+    urgent = false;
+    coordinator = address;
+    Heartbeat heartbeat = membership.next();
+    ResponseHandler<GroupHeartbeatResponse> handler = new ResponseHandler<>() {
+      @Override
+      public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
+        complete(address, () -> apply(heartbeat.number(), response));
+      }
+
+      @Override
+      public void onFailure(MillraceException error) {
+        complete(address, () -> handleError(error));
+      }
+    };
+    GroupHeartbeatRequest.Builder request = toRequest(heartbeat);
+    long timeout = request.getMaxWaitMillis() + RESPONSE_GRACE_MILLIS;
+    request.setContext(metadata.context(timeout));
+    session.context.connections().send(address, view.coordinator(), Api.GROUP_HEARTBEAT, request.build(), null, timeout, handler);
+  }
+
+  private void complete(BrokerAddress sender, Runnable action) {
+    session.lock.run(() -> {
+      inFlight--;
+      // A late response from a former coordinator could contradict the current one.
+      if (running && sender.equals(coordinator)) {
+        action.run();
+      }
+      maybeSend();
+    });
+  }
+
+  private void apply(long requestNumber, GroupHeartbeatResponse response) {
+    failures = 0;
+    lastError = "";
+    List<Assigned> assigned = new ArrayList<>();
+    // A closing member takes no partitions. It still applies the revision, or the coordinator would
+    // resend it in a tight loop.
+    if (!session.isClosing()) {
+      for (var entry : response.getAssignedList()) {
+        PartitionId id = new PartitionId(entry.getTopicId(), entry.getPartition());
+        assigned.add(new Assigned(id, entry.getTopic(), entry.getClaimEpoch(), entry.getFromStart()));
+      }
+    }
+    session.apply(membership.onResponse(requestNumber, response.getEpoch(), response.getRevision(), assigned, response.getPendingCount()));
+    boolean idle = membership.holdsNothing() && membership.pending() == 0 && !session.isClosing();
+    idleResponses = idle ? idleResponses + 1 : 0;
+    if (idleResponses == HEARTBEATS_PER_SESSION) {
+      LOG.warn("Group {}: member {} is idle because no partition is assigned to it. Either the group has more members than partitions, or no topic matches the subscription.", config.group(), session.memberId);
+    }
+  }
+
+  private void handleError(MillraceException error) {
+    if (GroupErrors.isFatal(error) || error.code() == ErrorCode.REJECTED) {
+      session.fail(error instanceof BrokerErrorException e ? e.toPublic() : error);
+      return;
+    }
+    if (error.code() == ErrorCode.UNKNOWN_MEMBER) {
+      LOG.warn("Group {}: rejoining after {}", config.group(), error.getMessage());
+      session.apply(membership.removed());
+    }
+    boolean redirected = error.code() == ErrorCode.NOT_LEADER && failures == 0;
+    long delayNanos = redirected ? 0 : BACKOFF.nanos(failures);
+    if (error instanceof BrokerErrorException e) {
+      delayNanos = Math.max(delayNanos, TimeUnit.MILLISECONDS.toNanos(e.throttleMillis()));
+      if (e.leaderOrNull() != null) {
+        session.lock.defer(() -> metadata.coordinatorHint(e.leaderOrNull()));
+      }
+    }
+    backOff(error.getMessage(), delayNanos);
+  }
+
+  private void backOff(String error, long delayNanos) {
+    LOG.debug("Group {}: retrying the heartbeat after {}", config.group(), error);
+    lastError = error;
+    failures++;
+    backingOff = true;
+    session.lock.defer(metadata::refreshSoon);
+    session.schedule(() -> {
+      backingOff = false;
+      maybeSend();
+    }, delayNanos);
+  }
+
+  /**
+   * Stops heartbeats and leaves the group, so that other members need not wait for the session
+   * timeout. This is best effort: the future also completes normally if the request fails.
+   */
+  CompletableFuture<Void> leave() {
+    stop();
+    CompletableFuture<Void> done = new CompletableFuture<>();
+    session.lock.defer(() -> sendLeave(done));
+    return done;
+  }
+
+  private void sendLeave(CompletableFuture<Void> done) {
+    RequestDriver.Request request = context -> newRequest(HeartbeatKind.HEARTBEAT_LEAVE).setContext(context).build();
+    session.context.requests().toCoordinator(Api.GROUP_HEARTBEAT, Deadline.after(LEAVE_TIMEOUT_MILLIS), request)
+        // The deadline needs the event loop, which a fatal error may have stopped.
+        .orTimeout(LEAVE_TIMEOUT_MILLIS + RESPONSE_GRACE_MILLIS, TimeUnit.MILLISECONDS)
+        .whenComplete((response, error) -> {
+          done.complete(null);
+          if (error != null) {
+            LOG.info("Group {}: failed to leave: {}", config.group(), error.toString());
+          }
+        });
+  }
+
+  private GroupHeartbeatRequest.Builder toRequest(Heartbeat heartbeat) {
+    GroupHeartbeatRequest.Builder request = newRequest(heartbeat.join() ? HeartbeatKind.HEARTBEAT_JOIN : HeartbeatKind.HEARTBEAT_STAY)
+        .setRevision(heartbeat.revision()).setEpoch(heartbeat.epoch()).addAllNotes(session.notes());
+    for (var held : heartbeat.held().entrySet()) {
+      request.addHeldBuilder().setTopicId(held.getKey().topicId()).setPartition(held.getKey().partition()).setClaimEpoch(held.getValue());
+    }
+    for (Membership.Rejected claim : heartbeat.rejected()) {
+      request.addRejectedBuilder().setTopicId(claim.id().topicId()).setPartition(claim.id().partition()).setFenceEpoch(claim.fenceEpoch());
+    }
+    return request;
+  }
+
+  private GroupHeartbeatRequest.Builder newRequest(HeartbeatKind kind) {
+    int sessionMillis = (int) config.sessionTimeout().toMillis();
+    return GroupHeartbeatRequest.newBuilder().setKind(kind).setGroup(config.group()).setMember(session.memberId).setInstance(config.instanceId())
+        .addAllTopics(session.topics.topics()).addAllPatterns(config.patterns()).addAllExcluded(session.topics.excluded())
+        .setAssignor(config.assignor().name().toLowerCase(Locale.ROOT))
+        .setSessionTimeoutMillis(sessionMillis).setMaxWaitMillis(sessionMillis / HEARTBEATS_PER_SESSION)
+        .setReleaseTimeoutMillis((int) config.releaseTimeout().toMillis());
+  }
+
+  String health() {
+    if (!running) {
+      return "out of the group until timed-out handlers return";
+    }
+    if (!membership.isJoined()) {
+      return lastError.isEmpty() ? "joining" : "joining (" + lastError + ")";
+    }
+    String text = membership.holdsNothing() ? "idle member, no partition is assigned" : "member with " + membership.held() + " partitions";
+    if (membership.pending() > 0) {
+      text += "; waiting for other members to release " + membership.pending();
+    }
+    return lastError.isEmpty() ? text : text + "; continuing without a coordinator (" + lastError + ")";
+  }
+}

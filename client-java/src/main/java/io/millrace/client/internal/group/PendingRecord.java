@@ -1,0 +1,90 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.serialization.Serde;
+
+/**
+ * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
+ * unit of prefetch credit unless it is parked. Guarded by the session lock.
+ */
+public final class PendingRecord {
+
+  private final AssignedPartition partition;
+  private final ConsumerRecord<byte[], byte[]> record;
+  private volatile ConsumerRecord<?, ?> deserialized;
+  private boolean settled;
+  private boolean parked;
+
+  PendingRecord(AssignedPartition partition, ConsumerRecord<byte[], byte[]> record) {
+    this.partition = partition;
+    this.record = record;
+    partition.pending.put(record.offset(), this);
+  }
+
+  public AssignedPartition partition() {
+    return partition;
+  }
+
+  public ConsumerRecord<byte[], byte[]> record() {
+    return record;
+  }
+
+  /**
+   * Returns the record as the application sees it. Every attempt gets the same instance, which
+   * identifies the record in an acknowledgement. Called without the session lock.
+   */
+  @SuppressWarnings("unchecked") // A member always passes the same serdes.
+  public <K, V> ConsumerRecord<K, V> deserialize(Serde<K> keys, Serde<V> values) {
+    if (deserialized == null) {
+      deserialized = record.withKeyValue(keys.deserialize(record.key()), values.deserialize(record.value()));
+    }
+    return (ConsumerRecord<K, V>) deserialized;
+  }
+
+  /** Returns the result of {@link #deserialize}, or null if it has not succeeded. */
+  public ConsumerRecord<?, ?> deserialized() {
+    return deserialized;
+  }
+
+  /** Returns whether the result no longer matters, because the record will be redelivered. */
+  public boolean isStale() {
+    return !partition.isClaimed() && !partition.atMostOnce;
+  }
+
+  public boolean isParked() {
+    return parked;
+  }
+
+  /** Releases the record's credit while it stays uncommitted, so that other keys can continue. */
+  public void park() {
+    if (!parked && !settled) {
+      parked = true;
+      partition.fetch.release(1, 0);
+    }
+  }
+
+  /** Reacquires credit if the record is parked. Returns false if none is available. */
+  public boolean unpark() {
+    parked = parked && !partition.fetch.tryAcquire();
+    return !parked;
+  }
+
+  boolean isSettled() {
+    return settled;
+  }
+
+  /** Stops tracking the record and releases its credit. Idempotent. */
+  void settle() {
+    if (!settled) {
+      settled = true;
+      partition.pending.remove(record.offset());
+      partition.fetch.release(parked ? 0 : 1, partition.progress.committed());
+      parked = false;
+    }
+  }
+
+  @Override
+  public String toString() {
+    return "offset " + record.offset() + " of " + partition;
+  }
+}

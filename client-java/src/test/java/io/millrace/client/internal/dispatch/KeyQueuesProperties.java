@@ -1,0 +1,106 @@
+package io.millrace.client.internal.dispatch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.constraints.IntRange;
+
+/** Checks key order under random completions, retries, pauses and removals. */
+class KeyQueuesProperties {
+
+  private record Item(int key, int number, boolean stale) {}
+
+  @Property(tries = 500)
+  void everyKeyIsHandledInOrderOneAtATimeAndNothingIsLost(
+      @ForAll long seed,
+      @ForAll @IntRange(min = 1, max = 16) int workers,
+      @ForAll @IntRange(min = 1, max = 6) int keys) {
+    Random random = new Random(seed);
+    KeyQueues<Item> queues = new KeyQueues<>(new FairQueue<>(), item -> item.number() % 3);
+    Map<Integer, Integer> added = new HashMap<>();
+    Map<Integer, List<Integer>> handled = new HashMap<>();
+    List<KeyQueue<Item>> running = new ArrayList<>();
+    Set<Integer> paused = new HashSet<>();
+    long now = 0;
+    int steps = 400;
+    for (int step = 0; ; step++) {
+      boolean drain = step >= steps;
+      if (drain) {
+        paused.forEach(k -> queues.resume(key(k)));
+        paused.clear();
+      }
+      if (drain && running.isEmpty() && queues.heads().isEmpty()) {
+        break;
+      }
+      now++;
+      switch (random.nextInt(drain ? 4 : 7)) {
+        case 0, 1 -> {
+          if (running.size() < workers) {
+            KeyQueue<Item> queue = queues.take(now);
+            if (queue != null) {
+              Item item = queue.first();
+              assertThat(running.stream().map(l -> l.first().key())).doesNotContain(item.key());
+              running.add(queue);
+            } else if (!drain) {
+              // A ready queue would have been returned.
+              assertThat(queues.hasReady()).isFalse();
+            }
+          }
+        }
+        case 2, 3 -> {
+          if (!running.isEmpty()) {
+            KeyQueue<Item> queue = running.remove(random.nextInt(running.size()));
+            Item item = queue.first();
+            if (random.nextInt(5) == 0) {
+              queues.retryAt(queue, now + random.nextInt(10));
+            } else {
+              if (!item.stale()) {
+                handled.computeIfAbsent(item.key(), k -> new ArrayList<>()).add(item.number());
+              }
+              queues.done(queue);
+            }
+          }
+        }
+        case 4 -> {
+          int k = random.nextInt(keys);
+          boolean stale = random.nextInt(6) == 0;
+          int number = stale ? -1 : added.merge(k, 1, Integer::sum);
+          queues.add(key(k), new Item(k, number, stale));
+        }
+        case 5 -> {
+          int k = random.nextInt(keys);
+          if (paused.remove(k)) {
+            assertThat(queues.resume(key(k))).isTrue();
+          } else {
+            paused.add(k);
+            queues.pause(key(k));
+          }
+        }
+        default -> queues.remove(Item::stale);
+      }
+      assertThat(added.keySet().stream().filter(k -> queues.isRunning(key(k))).count()).isEqualTo(running.size());
+    }
+    added.forEach(
+        (k, count) -> {
+          List<Integer> numbers = new ArrayList<>();
+          for (int i = 1; i <= count; i++) {
+            numbers.add(i);
+          }
+          assertThat(handled.get(k)).isEqualTo(numbers);
+        });
+    assertThat(added.keySet()).noneMatch(k -> queues.contains(key(k)));
+  }
+
+  private static OrderingKey key(int k) {
+    return new OrderingKey("t", new byte[] {(byte) k});
+  }
+}

@@ -1,0 +1,195 @@
+package io.millrace.client.internal.dispatch;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
+import io.millrace.client.internal.util.Ticks;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+class KeyQueuesTest {
+
+  private final KeyQueues<String> queues = new KeyQueues<>(new FairQueue<>(), item -> "partition");
+
+  private static OrderingKey key(String key) {
+    return new OrderingKey("t", key.getBytes(UTF_8));
+  }
+
+  private String takeAndFinish(long now) {
+    KeyQueue<String> queue = queues.take(now);
+    if (queue == null) {
+      return null;
+    }
+    String item = queue.first();
+    queues.done(queue);
+    return item;
+  }
+
+  @Test
+  void runsOneRecordPerKeyAtATime() {
+    queues.add(key("a"), "a1");
+    queues.add(key("a"), "a2");
+    queues.add(key("b"), "b1");
+
+    KeyQueue<String> a = queues.take(0);
+    assertThat(a.first()).isEqualTo("a1");
+    KeyQueue<String> b = queues.take(0);
+    assertThat(b.first()).isEqualTo("b1");
+    assertThat(queues.take(0)).isNull();
+
+    queues.done(a);
+    KeyQueue<String> again = queues.take(0);
+    assertThat(again.first()).isEqualTo("a2");
+    queues.done(again);
+    queues.done(b);
+    assertThat(queues.heads()).isEmpty();
+    assertThat(queues.contains(key("a"))).isFalse();
+  }
+
+  @Test
+  void longQueueDoesNotStarveOtherKeys() {
+    queues.add(key("a"), "a1");
+    queues.add(key("a"), "a2");
+    queues.add(key("a"), "a3");
+    queues.add(key("b"), "b1");
+    assertThat(takeAndFinish(0)).isEqualTo("a1");
+    assertThat(takeAndFinish(0)).isEqualTo("b1");
+    assertThat(takeAndFinish(0)).isEqualTo("a2");
+  }
+
+  @Test
+  void retryBlocksOnlyItsKey() {
+    queues.add(key("a"), "a1");
+    queues.add(key("a"), "a2");
+    queues.retryAt(queues.take(0), 50);
+    queues.add(key("b"), "b1");
+    assertThat(queues.nextDueNanos()).isEqualTo(50);
+    assertThat(takeAndFinish(49)).isEqualTo("b1");
+    assertThat(takeAndFinish(49)).isNull();
+    assertThat(takeAndFinish(50)).isEqualTo("a1");
+    assertThat(takeAndFinish(50)).isEqualTo("a2");
+    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+  }
+
+  @Test
+  void pausedKeyKeepsItsRecordsInOrder() {
+    queues.add(key("a"), "a1");
+    KeyQueue<String> running = queues.take(0);
+    queues.pause(key("a"));
+    queues.retryAt(running, 10);
+    queues.add(key("a"), "a2");
+    queues.add(key("b"), "b1");
+    assertThat(takeAndFinish(100)).isEqualTo("b1");
+    assertThat(takeAndFinish(100)).isNull();
+    assertThat(queues.items(key("a"))).containsExactly("a1", "a2");
+    assertThat(queues.isPaused(key("a"))).isTrue();
+
+    assertThat(queues.resume(key("a"))).isTrue();
+    assertThat(queues.resume(key("a"))).isFalse();
+    assertThat(takeAndFinish(100)).isEqualTo("a1");
+    assertThat(takeAndFinish(100)).isEqualTo("a2");
+    assertThat(queues.contains(key("a"))).isFalse();
+  }
+
+  @Test
+  void emptyKeyStaysPaused() {
+    queues.pause(key("a"));
+    queues.add(key("a"), "a1");
+    assertThat(queues.take(0)).isNull();
+    queues.remove("a1"::equals);
+    assertThat(queues.isPaused(key("a"))).isTrue();
+    queues.add(key("a"), "a2");
+    assertThat(queues.take(0)).isNull();
+    queues.resume(key("a"));
+    assertThat(takeAndFinish(0)).isEqualTo("a2");
+  }
+
+  @Test
+  void runningItemIsNeitherRemovedNorOvertaken() {
+    queues.add(key("a"), "old1");
+    queues.add(key("a"), "old2");
+    KeyQueue<String> running = queues.take(0);
+    assertThat(queues.remove(item -> item.startsWith("old"))).containsExactly("old2");
+    queues.add(key("a"), "new1");
+    assertThat(queues.take(0)).isNull();
+    queues.done(running);
+    assertThat(takeAndFinish(0)).isEqualTo("new1");
+    assertThat(queues.heads()).isEmpty();
+  }
+
+  @Test
+  void removingTheHeadCancelsItsBackoff() {
+    queues.add(key("a"), "old");
+    queues.retryAt(queues.take(0), 1_000);
+    queues.add(key("a"), "new");
+    assertThat(queues.remove("old"::equals)).containsExactly("old");
+    assertThat(takeAndFinish(0)).isEqualTo("new");
+    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+  }
+
+  @Test
+  void putBackKeepsTheQueueFirst() {
+    queues.add(key("a"), "a1");
+    queues.add(key("b"), "b1");
+    queues.putBack(queues.take(0));
+    assertThat(takeAndFinish(0)).isEqualTo("a1");
+  }
+
+  /** Keys that share a partition must not also share hash buckets. */
+  @Test
+  void keysThatDifferInFewBitsHashApart() {
+    Set<Integer> buckets = new HashSet<>();
+    for (int i = 0; i < 1_000; i++) {
+      buckets.add(key("customer-" + i * 64).hashCode() & 1023);
+    }
+    assertThat(buckets.size()).isGreaterThan(550);
+  }
+
+  @Test
+  void addFirstPutsOlderItemsInFront() {
+    queues.add(key("a"), "a3");
+    queues.add(key("b"), "b1");
+    queues.addFirst(key("a"), List.of("a1", "a2"));
+    assertThat(queues.items(key("a"))).containsExactly("a1", "a2", "a3");
+    KeyQueue<String> a = queues.take(key("a"));
+    assertThat(a.first()).isEqualTo("a1");
+    assertThat(queues.isRunning(key("a"))).isTrue();
+    assertThatThrownBy(() -> queues.take(key("a"))).isInstanceOf(IllegalStateException.class);
+    assertThatThrownBy(() -> queues.addFirst(key("a"), List.of("a0")))
+        .isInstanceOf(IllegalStateException.class);
+    queues.retryAt(a, 50);
+    assertThat(takeAndFinish(0)).isEqualTo("b1");
+    assertThat(takeAndFinish(0)).isNull();
+    for (String expected : List.of("a1", "a2", "a3")) {
+      assertThat(takeAndFinish(50)).isEqualTo(expected);
+    }
+    assertThat(queues.contains(key("a"))).isFalse();
+    assertThat(queues.heads()).isEmpty();
+  }
+
+  @Test
+  void takesAPausedOrWaitingQueueByKey() {
+    queues.pause(key("a"));
+    assertThat(queues.contains(key("a"))).isTrue();
+    queues.addFirst(key("a"), List.of("a1"));
+    queues.done(queues.take(key("a")));
+    assertThat(queues.isPaused(key("a"))).isTrue();
+    queues.addFirst(key("a"), List.of("a2"));
+    queues.retryAt(queues.take(key("a")), 10);
+    assertThat(takeAndFinish(Ticks.NEVER)).isNull();
+    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+    queues.resume(key("a"));
+    assertThat(takeAndFinish(0)).isEqualTo("a2");
+
+    queues.add(key("b"), "b2");
+    queues.retryAt(queues.take(0), 1_000);
+    queues.addFirst(key("b"), List.of("b1"));
+    queues.done(queues.take(key("b")));
+    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+    assertThat(takeAndFinish(0)).isEqualTo("b2");
+  }
+}
