@@ -1,7 +1,5 @@
 package io.millrace.embedded;
 
-import io.millrace.client.consumer.Subscription;
-
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -15,6 +13,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.internal.admin.ClusterOperations;
@@ -62,7 +61,8 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         config()
             .prefetch(100)
             .workers(8)
-            .failurePolicy(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build()).build();
+            .failurePolicy(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build())
+            .build();
     MillraceClient dying = newClient();
     Subscription consumer =
         dying.subscribe(
@@ -147,10 +147,13 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     produce(0, 30, 30);
     Subscription consumer =
         client.subscribe(
-            ConsumerConfig.builder(group).patterns(topic + "*")
+            ConsumerConfig.builder(group)
+                .patterns(topic + "*")
                 .start(OffsetSpec.latest())
-                .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10))
-                .workers(4).build(),
+                .sessionTimeout(Duration.ofMillis(1_500))
+                .commitInterval(Duration.ofMillis(10))
+                .workers(4)
+                .build(),
             this::see);
     await().atMost(LONG).until(() -> consumer.assignment().size() == 3);
     List<String> sent = new ArrayList<>();
@@ -206,12 +209,15 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     createTopic(3);
     produce(0, 90, 9);
     Set<String> failed = ConcurrentHashMap.newKeySet();
-    try (Subscription consumer =
+    try (Consumer<byte[], byte[]> consumer =
         client.consumer(
             config()
                 .prefetch(20)
-                .failurePolicy(FailurePolicy.builder()
-                        .backoff(Duration.ofMillis(5), Duration.ofMillis(10)).build()).build())) {
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
+                        .build())
+                .build())) {
       await()
           .atMost(LONG)
           .until(

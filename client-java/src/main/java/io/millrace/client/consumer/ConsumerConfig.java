@@ -1,14 +1,14 @@
 package io.millrace.client.consumer;
 
-import java.util.ArrayList;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.ErrorListener;
+import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
-import io.millrace.client.errors.ErrorListener;
+import java.util.ArrayList;
 import java.util.List;
-import io.millrace.client.admin.OffsetSpec;
 import java.util.Properties;
-import io.millrace.client.errors.UnknownTopicException;
 
 /**
  * The immutable configuration of a {@link Consumer} or {@link Subscription}. The {@link Builder}
@@ -48,26 +48,26 @@ public final class ConsumerConfig {
   private final ErrorListener errorListener;
 
   private ConsumerConfig(Builder builder) {
-group = builder.group;
-topics = builder.topics;
-patterns = builder.patterns;
-instanceId = builder.instanceId;
-assignor = builder.assignor;
-ackMode = builder.ackMode;
-ordering = builder.ordering;
-workers = builder.workers;
-prefetch = builder.prefetch;
-start = builder.start;
-dataLossPolicy = builder.dataLossPolicy;
-sessionTimeout = builder.sessionTimeout;
-releaseTimeout = builder.releaseTimeout;
-commitInterval = builder.commitInterval;
-handlerTimeout = builder.handlerTimeout;
-leaveOnHandlerTimeout = builder.leaveOnHandlerTimeout;
-failurePolicy = builder.failurePolicy;
-rebalanceListener = builder.rebalanceListener;
-errorListener = builder.errorListener;
-}
+    group = builder.group;
+    topics = builder.topics;
+    patterns = builder.patterns;
+    instanceId = builder.instanceId;
+    assignor = builder.assignor;
+    ackMode = builder.ackMode;
+    ordering = builder.ordering;
+    workers = builder.workers;
+    prefetch = builder.prefetch;
+    start = builder.start;
+    dataLossPolicy = builder.dataLossPolicy;
+    sessionTimeout = builder.sessionTimeout;
+    releaseTimeout = builder.releaseTimeout;
+    commitInterval = builder.commitInterval;
+    handlerTimeout = builder.handlerTimeout;
+    leaveOnHandlerTimeout = builder.leaveOnHandlerTimeout;
+    failurePolicy = builder.failurePolicy;
+    rebalanceListener = builder.rebalanceListener;
+    errorListener = builder.errorListener;
+  }
 
   /**
    * Returns a builder for a member of {@code group}. A topic that does not exist is reported, and
@@ -78,13 +78,19 @@ errorListener = builder.errorListener;
   }
 
   /**
-   * Returns a builder initialized from properties. {@code group.id} and at least one of the comma-separated lists {@code topics} and {@code topic.patterns} are required. Unknown keys are ignored.
+   * Returns a builder initialized from properties. {@code group.id} and at least one of the
+   * comma-separated lists {@code topics} and {@code topic.patterns} are required. Unknown keys are
+   * ignored.
    *
    * <ul>
-   * <li>As in Kafka: {@code group.instance.id}, {@code group.remote.assignor}, {@code auto.offset.reset} (earliest or latest), {@code session.timeout.ms} and {@code auto.commit.interval.ms}.
-   * <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code data.loss.policy}, {@code release.timeout.ms} and {@code handler.timeout.ms}.
-   * <li>For the {@link FailurePolicy}: {@code failure.max.attempts} and {@code failure.final.action}.
-   * <li>The keys of {@link Prefetch}.
+   *   <li>As in Kafka: {@code group.instance.id}, {@code group.remote.assignor}, {@code
+   *       auto.offset.reset} (earliest or latest), {@code session.timeout.ms} and {@code
+   *       auto.commit.interval.ms}.
+   *   <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code
+   *       data.loss.policy}, {@code release.timeout.ms} and {@code handler.timeout.ms}.
+   *   <li>For the {@link FailurePolicy}: {@code failure.max.attempts} and {@code
+   *       failure.final.action}.
+   *   <li>The keys of {@link Prefetch}.
    * </ul>
    */
   public static Builder builder(Properties properties) {
@@ -93,31 +99,36 @@ errorListener = builder.errorListener;
     source.list("topics", topics::addAll);
     Builder builder = new Builder(source.required("group.id"), List.copyOf(topics));
     FailurePolicy.Builder policy = FailurePolicy.builder();
-    source.list("topic.patterns", patterns -> builder.patterns = patterns)
-      .string("group.instance.id", builder::instanceId)
-      .enumValue("group.remote.assignor", Assignor.class, builder::assignor)
-      .string("auto.offset.reset", value -> builder.start(parseStart(value)))
-      .millis("session.timeout.ms", builder::sessionTimeout)
-      .millis("auto.commit.interval.ms", builder::commitInterval)
-      .enumValue("ack.mode", AckMode.class, builder::ackMode)
-      .enumValue("ordering", Ordering.class, builder::ordering)
-      .integer("workers", builder::workers)
-      .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
-      .millis("release.timeout.ms", builder::releaseTimeout)
-      .millis("handler.timeout.ms", builder::handlerTimeout)
-      .integer("failure.max.attempts", policy::maxAttempts)
-      .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
-    return builder.prefetch(Prefetch.from(source)).failurePolicy(policy.build());
+    source
+        .list("topic.patterns", patterns -> builder.patterns = patterns)
+        .string("group.instance.id", builder::instanceId)
+        .enumValue("group.remote.assignor", Assignor.class, builder::assignor)
+        .string("auto.offset.reset", value -> builder.start(parseStart(value)))
+        .millis("session.timeout.ms", builder::sessionTimeout)
+        .millis("auto.commit.interval.ms", builder::commitInterval)
+        .enumValue("ack.mode", AckMode.class, builder::ackMode)
+        .enumValue("ordering", Ordering.class, builder::ordering)
+        .integer("workers", builder::workers)
+        .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
+        .millis("release.timeout.ms", builder::releaseTimeout)
+        .millis("handler.timeout.ms", builder::handlerTimeout)
+        .integer("failure.max.attempts", policy::maxAttempts)
+        .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
+    return builder.failurePolicy(policy.build());
   }
 
   /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */
-  public static ConsumerConfig from(Properties properties) { return builder(properties).build(); }
+  public static ConsumerConfig from(Properties properties) {
+    return builder(properties).build();
+  }
 
   private static OffsetSpec parseStart(String value) {
     return switch (value) {
       case "earliest" -> OffsetSpec.earliest();
       case "latest" -> OffsetSpec.latest();
-      default -> throw new IllegalArgumentException("auto.offset.reset is '" + value + "'; set it to earliest or latest");
+      default ->
+          throw new IllegalArgumentException(
+              "auto.offset.reset is '" + value + "'; set it to earliest or latest");
     };
   }
 
@@ -131,44 +142,81 @@ errorListener = builder.errorListener;
     return topic + "." + group + ".retry-" + stage;
   }
 
-  public String group() { return group; }
+  public String group() {
+    return group;
+  }
 
-public List<String> topics() { return topics; }
+  public List<String> topics() {
+    return topics;
+  }
 
-public List<String> patterns() { return patterns; }
+  public List<String> patterns() {
+    return patterns;
+  }
 
-public String instanceId() { return instanceId; }
+  public String instanceId() {
+    return instanceId;
+  }
 
-public Assignor assignor() { return assignor; }
+  public Assignor assignor() {
+    return assignor;
+  }
 
-public AckMode ackMode() { return ackMode; }
+  public AckMode ackMode() {
+    return ackMode;
+  }
 
-public Ordering ordering() { return ordering; }
+  public Ordering ordering() {
+    return ordering;
+  }
 
-public int workers() { return workers; }
+  public int workers() {
+    return workers;
+  }
 
-public Prefetch prefetch() { return prefetch; }
+  public Prefetch prefetch() {
+    return prefetch;
+  }
 
-public OffsetSpec start() { return start; }
+  public OffsetSpec start() {
+    return start;
+  }
 
-public DataLossPolicy dataLossPolicy() { return dataLossPolicy; }
+  public DataLossPolicy dataLossPolicy() {
+    return dataLossPolicy;
+  }
 
-public Duration sessionTimeout() { return sessionTimeout; }
+  public Duration sessionTimeout() {
+    return sessionTimeout;
+  }
 
-public Duration releaseTimeout() { return releaseTimeout; }
+  public Duration releaseTimeout() {
+    return releaseTimeout;
+  }
 
-public Duration commitInterval() { return commitInterval; }
+  public Duration commitInterval() {
+    return commitInterval;
+  }
 
-public Duration handlerTimeout() { return handlerTimeout; }
+  public Duration handlerTimeout() {
+    return handlerTimeout;
+  }
 
-public boolean leaveOnHandlerTimeout() { return leaveOnHandlerTimeout; }
+  public boolean leaveOnHandlerTimeout() {
+    return leaveOnHandlerTimeout;
+  }
 
-public FailurePolicy failurePolicy() { return failurePolicy; }
+  public FailurePolicy failurePolicy() {
+    return failurePolicy;
+  }
 
-public RebalanceListener rebalanceListener() { return rebalanceListener; }
+  public RebalanceListener rebalanceListener() {
+    return rebalanceListener;
+  }
 
-public ErrorListener errorListener() { return errorListener; }
-
+  public ErrorListener errorListener() {
+    return errorListener;
+  }
 
   /** Builds a {@link ConsumerConfig}. Invalid values throw {@link IllegalArgumentException}. */
   public static final class Builder {
@@ -211,16 +259,28 @@ public ErrorListener errorListener() { return errorListener; }
      * Enables static membership (KIP-345): a member that restarts with the same ID within the
      * session timeout keeps its partitions. Default: none.
      */
-    public Builder instanceId(String instanceId) { this.instanceId = Checks.notNull("instanceId", instanceId); return this; }
+    public Builder instanceId(String instanceId) {
+      this.instanceId = Checks.notNull("instanceId", instanceId);
+      return this;
+    }
 
     /** Sets the partition assignment strategy. Default: {@link Assignor#STICKY}. */
-    public Builder assignor(Assignor assignor) { this.assignor = Checks.notNull("assignor", assignor); return this; }
+    public Builder assignor(Assignor assignor) {
+      this.assignor = Checks.notNull("assignor", assignor);
+      return this;
+    }
 
     /** Sets when records are acknowledged. Default: {@link AckMode#AT_LEAST_ONCE}. */
-    public Builder ackMode(AckMode ackMode) { this.ackMode = Checks.notNull("ackMode", ackMode); return this; }
+    public Builder ackMode(AckMode ackMode) {
+      this.ackMode = Checks.notNull("ackMode", ackMode);
+      return this;
+    }
 
     /** Sets which records are processed in order. Default: {@link Ordering#KEY}. */
-    public Builder ordering(Ordering ordering) { this.ordering = Checks.notNull("ordering", ordering); return this; }
+    public Builder ordering(Ordering ordering) {
+      this.ordering = Checks.notNull("ordering", ordering);
+      return this;
+    }
 
     /** Sets the number of handler threads of a {@link Subscription}. Default: 1. */
     public Builder workers(int workers) {
@@ -230,7 +290,10 @@ public ErrorListener errorListener() { return errorListener; }
     }
 
     /** Sets the limits on buffered and unacknowledged records. Default: 1,000 records. */
-    public Builder prefetch(Prefetch prefetch) { this.prefetch = Checks.notNull("prefetch", prefetch); return this; }
+    public Builder prefetch(Prefetch prefetch) {
+      this.prefetch = Checks.notNull("prefetch", prefetch);
+      return this;
+    }
 
     /** Short for {@code prefetch(Prefetch.of(records))}. */
     public Builder prefetch(int records) {
@@ -241,35 +304,58 @@ public ErrorListener errorListener() { return errorListener; }
      * Sets where to start in a partition that has no committed offset. Partitions created after the
      * group always start at the beginning. Default: earliest.
      */
-    public Builder start(OffsetSpec start) { this.start = Checks.notNull("start", start); return this; }
+    public Builder start(OffsetSpec start) {
+      this.start = Checks.notNull("start", start);
+      return this;
+    }
 
     /**
      * Sets what happens when retention has deleted unprocessed records. Default: {@link
      * DataLossPolicy#SKIP}, which reports the loss and keeps an unattended service running. A
      * {@link Reader} fails by default, because its caller asked for specific offsets.
      */
-    public Builder dataLossPolicy(DataLossPolicy dataLossPolicy) { this.dataLossPolicy = Checks.notNull("dataLossPolicy", dataLossPolicy); return this; }
+    public Builder dataLossPolicy(DataLossPolicy dataLossPolicy) {
+      this.dataLossPolicy = Checks.notNull("dataLossPolicy", dataLossPolicy);
+      return this;
+    }
 
     /**
      * Sets how long the coordinator waits for a heartbeat before it reassigns this member's
      * partitions. Processing time does not count. Default: 10 s.
      */
-    public Builder sessionTimeout(Duration sessionTimeout) { this.sessionTimeout = Checks.between("sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1)); return this; }
+    public Builder sessionTimeout(Duration sessionTimeout) {
+      this.sessionTimeout =
+          Checks.between(
+              "sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1));
+      return this;
+    }
 
     /**
      * Sets how long records in flight may delay the transfer of a partition to another member. Zero
      * means no limit. Default: 60 s.
      */
-    public Builder releaseTimeout(Duration releaseTimeout) { this.releaseTimeout = Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24)); return this; }
+    public Builder releaseTimeout(Duration releaseTimeout) {
+      this.releaseTimeout =
+          Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24));
+      return this;
+    }
 
     /**
      * Sets the interval between background commits. Records processed since the last commit are
      * redelivered after a crash. Default: 100 ms.
      */
-    public Builder commitInterval(Duration commitInterval) { this.commitInterval = Checks.between("commitInterval", commitInterval, Duration.ZERO, Duration.ofMinutes(1)); return this; }
+    public Builder commitInterval(Duration commitInterval) {
+      this.commitInterval =
+          Checks.between("commitInterval", commitInterval, Duration.ZERO, Duration.ofMinutes(1));
+      return this;
+    }
 
     /** Sets how long a handler may run before a warning is logged. Default: zero (no limit). */
-    public Builder handlerTimeout(Duration handlerTimeout) { this.handlerTimeout = Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24)); return this; }
+    public Builder handlerTimeout(Duration handlerTimeout) {
+      this.handlerTimeout =
+          Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24));
+      return this;
+    }
 
     /**
      * Sets whether a handler timeout also interrupts the handler and makes the member leave the
@@ -282,17 +368,26 @@ public ErrorListener errorListener() { return errorListener; }
     }
 
     /** Sets how failed records are handled. Default: retry in place, then write a dead letter. */
-    public Builder failurePolicy(FailurePolicy failurePolicy) { this.failurePolicy = Checks.notNull("failurePolicy", failurePolicy); return this; }
+    public Builder failurePolicy(FailurePolicy failurePolicy) {
+      this.failurePolicy = Checks.notNull("failurePolicy", failurePolicy);
+      return this;
+    }
 
     /** Sets the listener for assignment changes. */
-    public Builder rebalanceListener(RebalanceListener rebalanceListener) { this.rebalanceListener = Checks.notNull("rebalanceListener", rebalanceListener); return this; }
+    public Builder rebalanceListener(RebalanceListener rebalanceListener) {
+      this.rebalanceListener = Checks.notNull("rebalanceListener", rebalanceListener);
+      return this;
+    }
 
     /**
      * Sets a listener for errors that need attention: a subscribed topic that does not exist
      * ({@link UnknownTopicException}), a partition that cannot be read any further, and a fatal
      * error that stops the member. These errors are also logged.
      */
-    public Builder errorListener(ErrorListener errorListener) { this.errorListener = Checks.notNull("errorListener", errorListener); return this; }
+    public Builder errorListener(ErrorListener errorListener) {
+      this.errorListener = Checks.notNull("errorListener", errorListener);
+      return this;
+    }
 
     public ConsumerConfig build() {
       int subscribed = topics.size() + patterns.size();
@@ -304,7 +399,9 @@ public ErrorListener errorListener() { return errorListener; }
 
     private void checkNameLength(String topic) {
       if (topic.length() + group.length() > MAX_COMBINED_NAME_LENGTH) {
-        throw new IllegalArgumentException("The names of topic '%s' and group '%s' are too long together; use at most %d characters".formatted(topic, group, MAX_COMBINED_NAME_LENGTH));
+        throw new IllegalArgumentException(
+            "The names of topic '%s' and group '%s' are too long together; use at most %d characters"
+                .formatted(topic, group, MAX_COMBINED_NAME_LENGTH));
       }
     }
   }

@@ -1,51 +1,50 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
-import java.util.ArrayList;
-import java.util.function.BooleanSupplier;
-import io.millrace.client.internal.util.Checks;
-import io.millrace.protocol.message.ClaimResult;
-import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.metadata.ClusterView;
-import java.util.Collection;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.locks.Condition;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
-import io.millrace.common.ErrorCode;
-import io.millrace.client.internal.fetch.Fetcher;
-import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
-import io.millrace.protocol.message.MemberNote;
-import io.millrace.common.MillraceException;
-import java.util.Optional;
-import io.millrace.common.Outcome;
-import java.util.function.Predicate;
-import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.protocol.batch.RecordView;
-import java.util.Set;
-import io.millrace.client.internal.util.Ticks;
-import java.util.concurrent.TimeUnit;
-import io.millrace.common.TopicPartition;
-import io.millrace.client.internal.metadata.TopicView;
-import java.util.TreeSet;
-import java.util.UUID;
+import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.UnknownTopicException;
-
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.AssignedPartition.AwaitingCommit;
 import io.millrace.client.internal.group.AssignedPartition.State;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.PartitionId;
-import java.util.function.Consumer;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.MemberNote;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * One member's participation in a consumer group. The session claims assigned partitions, moves
@@ -88,7 +87,8 @@ public final class GroupSession {
   private MillraceException fatalError;
 
   /** Connects the fetcher's records to their partition. */
-  private record PartitionFilter(SessionLock lock, AssignedPartition partition) implements Fetcher.Filter {
+  private record PartitionFilter(SessionLock lock, AssignedPartition partition)
+      implements Fetcher.Filter {
     @Override
     public long check(RecordView record) {
       return lock.get(() -> partition.admit(record));
@@ -99,8 +99,14 @@ public final class GroupSession {
     this.context = context;
     this.config = config;
     this.topics = new SubscribedTopics(config);
-    ReaderConfig fetchConfig = ReaderConfig.builder().prefetch(config.prefetch()).dataLossPolicy(config.dataLossPolicy()).build();
-this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
+    ReaderConfig fetchConfig =
+        new ReaderConfig()
+            .withPrefetchRecords(config.prefetch().records())
+            .withPrefetchBytes(config.prefetch().bytes())
+            .withOnLost(config.dataLossPolicy());
+    this.fetcher =
+        new Fetcher(
+            context, fetchConfig, config.prefetch().perPartition(), config.group(), memberId);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
     this.coordinator = new CoordinatorClient(this);
@@ -114,13 +120,21 @@ this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
     lock.run(this::joinGroup);
   }
 
-  public SessionLock lock() { return lock; }
+  public SessionLock lock() {
+    return lock;
+  }
 
-  public ConsumerConfig config() { return config; }
+  public ConsumerConfig config() {
+    return config;
+  }
 
-  public Fetcher fetcher() { return fetcher; }
+  public Fetcher fetcher() {
+    return fetcher;
+  }
 
-  public Counters counters() { return counters; }
+  public Counters counters() {
+    return counters;
+  }
 
   /** Runs a task under the lock after a delay, unless the client is closed first. */
   public void schedule(Runnable task, long delayNanos) {
@@ -161,8 +175,8 @@ this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
       lose(sameName, "the topic was deleted and recreated");
     }
     partitions.put(partition.name, partition);
-    fetcher.expectPartitions(membership.held());
-claims.start(partition);
+
+    claims.start(partition);
     if (closing) {
       beginRelease(partition);
     }
@@ -170,7 +184,10 @@ claims.start(partition);
 
   /** Starts consuming a partition from the progress stored by its leader. */
   void onClaimed(AssignedPartition partition, ClaimResult result) {
-    List<ProcessedRange> ranges = result.getProcessedList().stream().map(range -> new ProcessedRange(range.getFirst(), range.getEnd())).toList();
+    List<ProcessedRange> ranges =
+        result.getProcessedList().stream()
+            .map(range -> new ProcessedRange(range.getFirst(), range.getEnd()))
+            .toList();
     partition.startAt(new ProcessedOffsets(result.getOffset(), ranges), true);
     if (partition.state == State.RELEASING) {
       commits.flush();
@@ -178,7 +195,12 @@ claims.start(partition);
     }
     long recordsLost = result.getRecordsLost();
     if (recordsLost > 0 && config.dataLossPolicy() == DataLossPolicy.SKIP) {
-      LOG.warn("Group {}: retention deleted {} unprocessed records of {}; skipping to offset {}", config.group(), recordsLost, partition, result.getLogStartOffset());
+      LOG.warn(
+          "Group {}: retention deleted {} unprocessed records of {}; skipping to offset {}",
+          config.group(),
+          recordsLost,
+          partition,
+          result.getLogStartOffset());
       counters.lostBeforeClaim += recordsLost;
       partition.progress.skipTo(result.getLogStartOffset());
       reportRecordsLost(partition, recordsLost);
@@ -194,7 +216,13 @@ claims.start(partition);
 
   private void startFetching(AssignedPartition partition) {
     partition.state = State.ACTIVE;
-    partition.fetch = fetcher.add(partition.name, partition.topicId(), partition.progress.position(), partition.assignment.claimEpoch(), new PartitionFilter(lock, partition));
+    partition.fetch =
+        fetcher.add(
+            partition.name,
+            partition.topicId(),
+            partition.progress.position(),
+            partition.assignment.claimEpoch(),
+            new PartitionFilter(lock, partition));
     if (partition.paused) {
       partition.fetch.pause();
     }
@@ -258,7 +286,8 @@ claims.start(partition);
   }
 
   private AssignedPartition replace(AssignedPartition closed) {
-    var next = new AssignedPartition(closed.assignment, topics.originOf(closed.name.topic()), config);
+    var next =
+        new AssignedPartition(closed.assignment, topics.originOf(closed.name.topic()), config);
     next.paused = closed.paused;
     next.announced = closed.announced;
     partitions.put(next.name, next);
@@ -268,7 +297,7 @@ claims.start(partition);
   private void returnToCoordinator(AssignedPartition partition) {
     Assigned assignment = partition.assignment;
     membership.released(assignment.id(), assignment.claimEpoch()).forEach(this::claim);
-fetcher.expectPartitions(membership.held());
+
     heartbeatNow();
   }
 
@@ -310,7 +339,11 @@ fetcher.expectPartitions(membership.held());
       List<Long> offsets = undelivered.stream().map(each -> each.record().offset()).toList();
       partition.rewindOnRelease = partition.progress.reopen(offsets);
       if (!partition.rewindOnRelease) {
-        LOG.warn("Group {}: dropping {} at-most-once records of {}; undoing their commit needs too many gaps", config.group(), offsets.size(), partition);
+        LOG.warn(
+            "Group {}: dropping {} at-most-once records of {}; undoing their commit needs too many gaps",
+            config.group(),
+            offsets.size(),
+            partition);
         counters.dropped += offsets.size();
       }
     }
@@ -329,7 +362,8 @@ fetcher.expectPartitions(membership.held());
     for (String topic : config.topics()) {
       if (view.topic(topic) != null) {
         missingTopics.remove(topic);
-      } else if (context.metadata().saidUnknownNanos(topic) >= startNanos && missingTopics.add(topic)) {
+      } else if (context.metadata().saidUnknownNanos(topic) >= startNanos
+          && missingTopics.add(topic)) {
         String message = missingTopic(topic);
         LOG.warn("Group {}: {}", config.group(), message);
         reportError(new UnknownTopicException(topic, message));
@@ -347,10 +381,11 @@ fetcher.expectPartitions(membership.held());
   /** Moves fetched records to the dispatcher. Called by one thread at a time, without the lock. */
   public void takeRecords(int maxRecords) {
     List<Fetcher.Delivery> fetched = fetcher.take(maxRecords);
-    lock.run(() -> {
-      accept(fetched);
-      List.copyOf(partitions.values()).forEach(this::checkFetchState);
-    });
+    lock.run(
+        () -> {
+          accept(fetched);
+          List.copyOf(partitions.values()).forEach(this::checkFetchState);
+        });
   }
 
   private void accept(List<Fetcher.Delivery> fetched) {
@@ -387,8 +422,8 @@ fetcher.expectPartitions(membership.held());
 
   /**
    * Resumes the partition's fetches if possible, and handles data loss and fetch errors. Only the
-   * thread that takes records resumes a partition. Another thread could do so just before the filter's
-   * pause takes effect, which would stall the partition.
+   * thread that takes records resumes a partition. Another thread could do so just before the
+   * filter's pause takes effect, which would stall the partition.
    */
   private void checkFetchState(AssignedPartition partition) {
     if (!partition.isActive()) {
@@ -440,7 +475,10 @@ fetcher.expectPartitions(membership.held());
   public void throwReadError(boolean repeat, Predicate<AssignedPartition> hasQueuedRecords) {
     for (AssignedPartition partition : partitions.values()) {
       boolean due = partition.readError != null && (repeat || !partition.readErrorThrown);
-      if (due && partition.isActive() && partition.awaitingCommit.isEmpty() && !hasQueuedRecords.test(partition)) {
+      if (due
+          && partition.isActive()
+          && partition.awaitingCommit.isEmpty()
+          && !hasQueuedRecords.test(partition)) {
         partition.readErrorThrown = true;
         throw partition.readError;
       }
@@ -496,7 +534,8 @@ fetcher.expectPartitions(membership.held());
     checkOpen();
     for (TopicPartition name : Checks.notNull("partitions", names)) {
       if (!partitions.containsKey(name) || !partitions.get(name).isActive()) {
-        throw new IllegalStateException(name + " is not assigned to this consumer; its assignment is " + assignment());
+        throw new IllegalStateException(
+            name + " is not assigned to this consumer; its assignment is " + assignment());
       }
     }
   }
@@ -515,15 +554,16 @@ fetcher.expectPartitions(membership.held());
 
   public void seek(Map<TopicPartition, Long> offsets) {
     checkAssigned(offsets.keySet());
-    offsets.forEach((name, offset) -> {
-      AssignedPartition previous = partitions.get(name);
-      close(previous);
-      AssignedPartition partition = replace(previous);
-      partition.predecessor = previous.request != null ? previous : previous.predecessor;
-      partition.rewind = true;
-      partition.startAt(new ProcessedOffsets(offset, List.of()), false);
-      startFetching(partition);
-    });
+    offsets.forEach(
+        (name, offset) -> {
+          AssignedPartition previous = partitions.get(name);
+          close(previous);
+          AssignedPartition partition = replace(previous);
+          partition.predecessor = previous.request != null ? previous : previous.predecessor;
+          partition.rewind = true;
+          partition.startAt(new ProcessedOffsets(offset, List.of()), false);
+          startFetching(partition);
+        });
     commits.flush();
   }
 
@@ -533,12 +573,18 @@ fetcher.expectPartitions(membership.held());
   public List<String> health() {
     List<String> lines = new ArrayList<>();
     String state = closing ? "closed" : coordinator.health();
-    lines.add("group " + config.group() + ": " + (fatalError == null ? state : "failed: " + fatalError.getMessage()));
+    lines.add(
+        "group "
+            + config.group()
+            + ": "
+            + (fatalError == null ? state : "failed: " + fatalError.getMessage()));
     missingTopics.forEach(topic -> lines.add(missingTopic(topic)));
     if (fetcher.unacknowledged() >= config.prefetch().records()) {
-      lines.add("at the prefetch limit of " + config.prefetch().records() + " unacknowledged records");
+      lines.add(
+          "at the prefetch limit of " + config.prefetch().records() + " unacknowledged records");
     }
-    List<AssignedPartition> busy = partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();
+    List<AssignedPartition> busy =
+        partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();
     busy.forEach(partition -> lines.add(partition.health()));
     if (busy.size() < partitions.size()) {
       lines.add((partitions.size() - busy.size()) + " partitions are caught up");
@@ -595,9 +641,13 @@ fetcher.expectPartitions(membership.held());
     }
   }
 
-  public boolean isClosing() { return closing; }
+  public boolean isClosing() {
+    return closing;
+  }
 
-  public boolean isStopped() { return stopped; }
+  public boolean isStopped() {
+    return stopped;
+  }
 
   /** Starts releasing all partitions and accepts no new ones. */
   public void beginClose() {
@@ -611,22 +661,34 @@ fetcher.expectPartitions(membership.held());
 
   /** Waits for the releases, then stops and leaves the group. Called without the lock. */
   public void finishClose(long timeoutMillis) {
-    lock.run(() -> {
-      if (!await(partitions::isEmpty, timeoutMillis)) {
-        LOG.warn("Group {}: closing without a final commit for {}; uncommitted records will be redelivered", config.group(), partitions.keySet());
-      }
-      stop();
-    });
+    lock.run(
+        () -> {
+          if (!await(partitions::isEmpty, timeoutMillis)) {
+            LOG.warn(
+                "Group {}: closing without a final commit for {}; uncommitted records will be redelivered",
+                config.group(),
+                partitions.keySet());
+          }
+          stop();
+        });
     left.join();
   }
 
   /** Stops the member permanently and reports the cause. Other members take over its partitions. */
   public void fail(Throwable cause) {
     if (!stopped) {
-    fatalError = cause instanceof MillraceException error ? error : new ClientClosedException("the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
-    stop();
-reportError(fatalError); if (!context.errors().hasFailed()) { context.reportError(fatalError); } }
-LOG.error("Group {}: the consumer has stopped after a fatal error", config.group(), cause);
+      fatalError =
+          cause instanceof MillraceException error
+              ? error
+              : new ClientClosedException(
+                  "the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
+      stop();
+      reportError(fatalError);
+      if (!context.errors().hasFailed()) {
+        context.reportError(fatalError);
+      }
+    }
+    LOG.error("Group {}: the consumer has stopped after a fatal error", config.group(), cause);
   }
 
   private void stop() {
