@@ -1,21 +1,20 @@
 package io.millrace.client;
 
-import io.millrace.client.internal.dispatch.AbstractGroupMember;
-import io.millrace.client.internal.dispatch.FailurePublisher;
-import io.millrace.client.consumer.GroupMember;
-import io.millrace.client.internal.dispatch.HandlerSubscription;
-import io.millrace.client.internal.dispatch.PollingConsumer;
-import io.millrace.client.consumer.Subscription;
-
 import io.millrace.client.admin.Admin;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.admin.AdminImpl;
+import io.millrace.client.internal.dispatch.AbstractGroupMember;
+import io.millrace.client.internal.dispatch.FailurePublisher;
+import io.millrace.client.internal.dispatch.HandlerSubscription;
+import io.millrace.client.internal.dispatch.PollingConsumer;
 import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.util.Checks;
@@ -39,16 +38,24 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * The door to a Millrace cluster: connections and metadata, shared by the producers, readers,
- * consumers and the admin made from it. One per application is enough.
+ * The entry point of the client API. It creates producers, consumers, readers and the admin, which
+ * share its connections and metadata. It is thread-safe, and one per application is enough.
  *
- * <p>Owns: one or two event loop threads, one callback thread, one thread per producer; all are
- * daemons and end with close.
+ * <pre>{@code
+ * try (MillraceClient client = MillraceClient.connect("localhost:19801")) {
+ *   client.admin().createTopic(TopicSpec.of("orders", 12, 3)).join();
  *
- * <p>Threads: all methods from any, close also in a callback.
+ *   Producer<String, String> producer = client.producer(Serdes.string(), Serdes.string());
+ *   producer.send(ProducerRecord.of("orders", "anna", "bread")).join();
+ * }
+ * }</pre>
  *
- * <p>Errors: connect does not wait for a broker, so an application starts without one; {@link
- * #awaitConnected} tells whether one answers.
+ * <b>Threads.</b> A client runs one network thread, one callback thread and one thread per
+ * producer. They are daemon threads and stop when it closes.
+ *
+ * <p><b>Errors.</b> Broker and network failures are retried. An {@link Error} or a bug on one of
+ * the client's threads is fatal: the client fails its pending operations with that cause, closes,
+ * and notifies {@link ClientConfig.Builder#errorListener}. It never exits the JVM.
  */
 public final class MillraceClient implements AutoCloseable {
 
@@ -93,14 +100,15 @@ public final class MillraceClient implements AutoCloseable {
     return connect(ClientConfig.from(properties));
   }
 
+  /** Creates a client with default settings for the given {@code host:port} addresses. */
   public static MillraceClient connect(String... bootstrap) {
     return connect(ClientConfig.of(bootstrap));
   }
 
   /**
-   * Waits until a broker has answered.
+   * Waits until a broker has responded, and returns this client.
    *
-   * @throws UnreachableException with every address and why it failed
+   * @throws UnreachableException on timeout, with the error for each address
    */
   public MillraceClient awaitConnected(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
@@ -109,7 +117,7 @@ public final class MillraceClient implements AutoCloseable {
       return this;
     } catch (TimeoutException e) {
       throw new UnreachableException(
-          "no broker answered within " + timeoutMillis + " ms", context.metadata().failures());
+          "no broker responded within " + timeoutMillis + " ms", context.metadata().failures());
     } catch (ExecutionException e) {
       if (e.getCause() instanceof MillraceException failure) {
         throw failure;
@@ -192,6 +200,7 @@ member.start(() -> consumers.remove(member));
 if (closeBegun.get()) { member.close(Duration.ZERO); checkOpen(); }
 return member; }
 
+  /** Returns the operations on topics, offsets and consumer groups. */
   public Admin admin() {
     return admin;
   }
@@ -202,17 +211,17 @@ return member; }
     }
   }
 
-  /**
-   * Closes consumers when their handlers have returned, producers after a flush within their
-   * delivery timeouts, readers, and connections.
-   */
+  /** Closes the client with a timeout of two minutes; see {@link #close(Duration)}. */
   @Override
   public void close() {
     close(DEFAULT_CLOSE_TIMEOUT);
   }
 
   /**
-   * @param timeoutMillis for handlers and the producers' flush, all together
+   * Closes all consumers, producers, readers and connections. May be called from a callback, and
+   * more than once.
+   *
+   * @param timeout the total time to wait for running handlers and unacknowledged records
    */
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
@@ -245,7 +254,7 @@ return member; }
     }
   }
 
-  /** Cuts every connection without a word, as when the process dies; for tests. */
+  /** Drops all connections without leaving any group, so that tests can simulate a crash. */
   void abandon() {
     context.connections().close();
   }

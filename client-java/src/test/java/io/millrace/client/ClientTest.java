@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -25,15 +26,20 @@ import io.millrace.client.fake.Fault;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.TopicInfo;
+import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -51,7 +57,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Connections, metadata, admin calls and the end of a client. */
+/** Connections, metadata, admin operations and shutdown. */
 @Timeout(30)
 class ClientTest {
 
@@ -93,7 +99,7 @@ class ClientTest {
     }
   }
 
-  // ------------------------------------------------------------------------------ connections
+  // Connections
 
   @Test
   void unreachableNamesEveryAddressAndWhy() throws IOException {
@@ -119,7 +125,7 @@ class ClientTest {
   }
 
   @Test
-  void oneLivingBootstrapAddressIsEnough() {
+  void oneReachableBootstrapAddressIsEnough() {
     cluster.broker(1).stop();
     cluster.broker(2).stop();
     try (MillraceClient client = connect().awaitConnected(Duration.ofSeconds(5))) {
@@ -156,7 +162,7 @@ class ClientTest {
   }
 
   @Test
-  void brokerOfAnotherClusterIsRefused() {
+  void rejectsBrokerOfAnotherCluster() {
     try (FakeCluster other = new FakeCluster(1)) {
       other.clusterId("another");
       ClientConfig config =
@@ -210,7 +216,7 @@ class ClientTest {
     }
   }
 
-  // ------------------------------------------------------------------------------ metadata
+  // Metadata
 
   @Test
   void neverGoesBackToOlderMetadata() {
@@ -232,7 +238,7 @@ class ClientTest {
   }
 
   @Test
-  void requestsSayWhatWasSeen() {
+  void requestsCarryMetadataIndex() {
     try (MillraceClient client = connect()) {
       get(client.producer().send(to("t", 0, "a")));
       client.context().metadata().refreshSoon();
@@ -250,7 +256,7 @@ class ClientTest {
   }
 
   @Test
-  void aTopicThatOneCallHasGivenUpIsStillFoundByThoseThatWait() {
+  void failedLookupDoesNotAffectOthersWaitingForTopic() {
     ClientConfig config =
         ClientConfig.builder(cluster.bootstrap())
             .unknownTopicTimeout(Duration.ofSeconds(60))
@@ -262,8 +268,8 @@ class ClientTest {
       Reader reader = client.reader(new ReaderConfig());
       reader.assign(List.of(late));
       reader.seek(late, 0);
-      assertThat(failure(client.admin().committedOffsets("g", List.of(late))))
-          .isInstanceOf(UnknownTopicException.class);
+      var lookup = client.context().offsets().lookUp(Map.of(late, OffsetSpec.latest()), 300);
+      assertThat(failure(lookup).code()).isEqualTo(ErrorCode.NOT_READY);
 
       cluster.createTopic("late", 1);
 
@@ -272,9 +278,8 @@ class ClientTest {
     }
   }
 
-  /** Whom the client happens to be connected to must not decide what exists. */
   @Test
-  void whetherATopicExistsIsAskedOfABrokerThatIsNotCutOff() {
+  void detectsUnknownTopicWhenBootstrapBrokerIsIsolated() {
     cluster.isolate(1);
     try (MillraceClient client =
         MillraceClient.connect(ClientConfig.of(cluster.broker(1).address()))) {
@@ -291,7 +296,7 @@ class ClientTest {
   }
 
   @Test
-  void aTopicThatDoesNotExistIsNotAskedForForEver() {
+  void stopsRefreshingNonexistentTopic() {
     ClientConfig config =
         ClientConfig.builder(cluster.bootstrap())
             .unknownTopicTimeout(Duration.ZERO)
@@ -308,10 +313,10 @@ class ClientTest {
     }
   }
 
-  // ------------------------------------------------------------------------------ admin
+  // Admin
 
   @Test
-  void adminCallsAnswer() {
+  void adminManagesTopicsAndListsOffsets() {
     try (MillraceClient client = connect()) {
       Admin admin = client.admin();
       TopicDescription made = get(admin.createTopic(TopicSpec.of("orders", 4, 3)));
@@ -337,7 +342,7 @@ class ClientTest {
   }
 
   @Test
-  void oneBrokersMetadataIsItsOwnAlsoWhenItIsBehind() {
+  void brokerMetadataReturnsStaleView() {
     try (MillraceClient client = connect()) {
       get(client.producer().send(to("t", 0, "a")));
       long index = client.context().metadata().view().index();
@@ -350,7 +355,7 @@ class ClientTest {
       assertThat(answer.getContext().getMetadataIndex()).isEqualTo(index - 1);
       assertThat(answer.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
       assertThat(client.context().metadata().view().index()).isEqualTo(index);
-      // With what was seen in it, a broker that is behind would refuse the request.
+      // A lagging broker would reject a request that carried the client's metadata index.
       assertThat(cluster.seen(ApiKind.METADATA))
           .filteredOn(seen -> seen.broker() == 2)
           .map(seen -> (MetadataRequest) seen.request())
@@ -361,15 +366,64 @@ class ClientTest {
   }
 
   @Test
+  void topicSettingsReachTheBroker() {
+    try (MillraceClient client = connect()) {
+      get(
+          client
+              .admin()
+              .createTopic(
+                  TopicSpec.builder("orders")
+                      .partitions(2)
+                      .replicas(3)
+                      .fsync(FsyncPolicy.INTERVAL)
+                      .fsyncInterval(Duration.ofMillis(4))
+                      .maxRecordBytes(5)
+                      .retention(Duration.ofMillis(6))
+                      .retentionBytes(7)
+                      .segmentBytes(8)
+                      .segmentAge(Duration.ofMillis(9))
+                      .maxPartitionBytes(10)
+                      .build()));
+    }
+    var request = (CreateTopicRequest) cluster.seen(ApiKind.CREATE_TOPIC).get(0).request();
+    assertThat(request.getSettings())
+        .isEqualTo(
+            TopicSettings.newBuilder()
+                .setPartitions(2)
+                .setReplicas(3)
+                .setFsync(io.millrace.protocol.message.FsyncPolicy.FSYNC_INTERVAL)
+                .setFsyncIntervalMillis(4)
+                .setMaxRecordBytes(5)
+                .setRetentionMillis(6)
+                .setRetentionBytes(7)
+                .setSegmentBytes(8)
+                .setSegmentMillis(9)
+                .setMaxPartitionBytes(10)
+                .build());
+  }
+
+  @Test
+  void typedProducerSerializesKeysAndValues() {
+    try (MillraceClient client = connect()) {
+      Serde<Integer> hex =
+          Serdes.of(number -> Records.bytes(Integer.toHexString(number)), bytes -> 0);
+      get(client.producer(Serdes.string(), hex).send(ProducerRecord.of("t", 2, "anna", 255)));
+    }
+    assertThat(cluster.records("t", 2).get(0).key()).isEqualTo(Records.bytes("anna"));
+    assertThat(cluster.values("t", 2)).containsExactly("ff");
+  }
+
+  @Test
   void adminFailuresAreTyped() {
     try (MillraceClient client = MillraceClient.connect(quick())) {
       Admin admin = client.admin();
       assertThat(failure(admin.createTopic(TopicSpec.of("t", 1, 1))).code())
           .isEqualTo(ErrorCode.TOPIC_EXISTS);
       assertThat(failure(admin.describeTopic("nosuch"))).isInstanceOf(UnknownTopicException.class);
-      assertThat(failure(ClusterOperations.of(admin).brokerStatus(9)).getMessage())
-          .contains("9")
-          .contains("[1, 2, 3]");
+      assertThatThrownBy(ClusterOperations.of(admin).brokerStatus(9)::join)
+          .cause()
+          .isInstanceOf(IllegalArgumentException.class)
+          .hasMessageContainingAll("9", "[1, 2, 3]");
       assertThatThrownBy(() -> admin.describeTopic("bad name"))
           .isInstanceOf(IllegalArgumentException.class);
       assertThatThrownBy(() -> TopicSpec.of("", 1, 1)).isInstanceOf(IllegalArgumentException.class);
@@ -380,7 +434,8 @@ class ClientTest {
       MillraceException noLeader =
           failure(admin.listOffsets(List.of(new TopicPartition("t", 0)), OffsetSpec.latest()));
       assertThat(noLeader.code()).isEqualTo(ErrorCode.NOT_READY);
-      assertThat(noLeader.getMessage()).endsWith("no offset of t-0 within 500 ms: no leader known");
+      assertThat(noLeader.getMessage())
+          .endsWith("for t-0 timed out after 500 ms: no leader of t-0 is known");
       cluster.moveLeader("t", 1, 0);
       cluster.moveLeader("t", 2, 0);
       MillraceException several =
@@ -393,13 +448,12 @@ class ClientTest {
                       new TopicPartition("t", 0)),
                   OffsetSpec.latest()));
       assertThat(several.getMessage())
-          .endsWith(
-              "no offset of t-2 within 500 ms: no leader known (nor of 2 further partitions)");
+          .endsWith("for t-2 timed out after 500 ms: no leader of t-2 is known");
     }
   }
 
   @Test
-  void readsAreRepeatedElsewhereButCreateIsNotRepeatedWhenItMayHaveHappened() {
+  void retriesReadButNotCreateAfterUnknownOutcome() {
     try (MillraceClient client = connect()) {
       Admin admin = client.admin();
       int[] count = {0};
@@ -417,7 +471,7 @@ class ClientTest {
   }
 
   @Test
-  void createIsRepeatedWhileItCertainlyDidNotHappen() {
+  void retriesCreateAfterRejection() {
     try (MillraceClient client = connect()) {
       int[] count = {0};
       cluster.script(
@@ -430,14 +484,14 @@ class ClientTest {
     }
   }
 
-  // ------------------------------------------------------------------------------ the end
+  // Shutdown
 
   @Test
-  void whoeverWaitsForOffsetsHearsThatTheClientIsClosed() {
+  void closeFailsRetryingCalls() {
     MillraceClient client = connect();
     cluster.script(
         (broker, kind, request) ->
-            kind == ApiKind.OFFSET_FETCH ? Fault.rejectEach(ErrorCode.NOT_READY) : Fault.NONE);
+            kind == ApiKind.OFFSET_FETCH ? Fault.reject(ErrorCode.NOT_READY) : Fault.NONE);
     CompletableFuture<?> offsets =
         client.admin().committedOffsets("g", List.of(new TopicPartition("t", 0)));
     await().until(() -> cluster.seen(ApiKind.OFFSET_FETCH).size() > 1);
@@ -446,7 +500,7 @@ class ClientTest {
   }
 
   @Test
-  void closedClientRefusesEverything() {
+  void closedClientRejectsCalls() {
     MillraceClient client = connect();
     Producer<byte[], byte[]> producer = client.producer();
     Reader reader = client.reader(new ReaderConfig());
@@ -500,7 +554,7 @@ class ClientTest {
     await().untilAsserted(() -> assertThat(ourThreads()).isEmpty());
   }
 
-  /** Threads of clients, by name: each name begins so. */
+  /** Returns the names of all client threads by id. */
   private static Map<Long, String> ourThreads() {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(t -> t.getName().startsWith("millrace-"))

@@ -7,10 +7,13 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ClientSettings;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.Compression;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.List;
+import java.util.Properties;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
@@ -20,7 +23,7 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Settings that cannot work are refused with the value and the limit. */
+/** Invalid settings are rejected with a message that gives the value and the limit. */
 class ConfigTest {
 
   private static final ReaderConfig READER = new ReaderConfig();
@@ -80,6 +83,36 @@ class ConfigTest {
         refused(() -> TopicSpec.of("..", 1, 1), "reserved"));
   }
 
+  @Test
+  void readsKafkaStyleProperties() {
+    Properties defaults = new Properties();
+    defaults.setProperty("client.id", "billing");
+    Properties properties = new Properties(defaults);
+    properties.put("bootstrap.servers", List.of("a:1, b:2", "c:3"));
+    properties.put("request.timeout.ms", " 1500 ");
+    properties.put("linger.ms", 20);
+    properties.put("compression.type", "gzip");
+
+    ClientSettings client = ClientConfig.from(properties).settings();
+    assertThat(client.bootstrap()).hasToString("[a:1, b:2, c:3]");
+    assertThat(client.clientId()).isEqualTo("billing");
+    assertThat(client.requestTimeoutMillis()).isEqualTo(1_500);
+    ProducerConfig producer = ProducerConfig.from(properties);
+    assertThat(producer.linger()).hasMillis(20);
+    assertThat(producer.compression()).isEqualTo(Compression.GZIP);
+    assertThat(producer.batchBytes()).isEqualTo(128 << 10);
+  }
+
+  @Test
+  void propertyErrorsNameTheKey() {
+    Properties properties = new Properties();
+    properties.put("compression.type", "zip");
+    assertThatThrownBy(() -> ClientConfig.from(properties))
+        .hasMessageContaining("bootstrap.servers is missing");
+    assertThatThrownBy(() -> ProducerConfig.from(properties))
+        .hasMessageContainingAll("compression.type is 'zip'", "gzip");
+  }
+
   @ParameterizedTest
   @MethodSource("badSettings")
   void namesValueAndLimit(ThrowingCallable call, List<String> texts) {
@@ -115,7 +148,7 @@ class ConfigTest {
     "::1:19801",
     "a:70000"
   })
-  void badAddressesAreRefusedByName(String text) {
+  void rejectsInvalidAddress(String text) {
     assertThatThrownBy(() -> ClientConfig.of(text))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining(text);
@@ -123,7 +156,7 @@ class ConfigTest {
 
   @ParameterizedTest
   @CsvSource({"localhost", ":19801"})
-  void theAdviceNamesThePortOfALocalCluster(String text) {
+  void addressErrorGivesExample(String text) {
     assertThatThrownBy(() -> ClientConfig.of(text)).hasMessageEndingWith("such as localhost:19801");
   }
 }

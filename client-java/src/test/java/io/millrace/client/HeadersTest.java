@@ -46,7 +46,7 @@ class HeadersTest {
   }
 
   @Test
-  void aClockThatGoesBackDoesNotTurnTheOrderAround() {
+  void messageIdsAscendWhenClockMovesBack() {
     long later = System.currentTimeMillis() + 60_000;
     UUID first = MessageIds.next(later, 0);
     UUID second = MessageIds.next(later - 10_000, 0);
@@ -54,7 +54,7 @@ class HeadersTest {
   }
 
   @Test
-  void aMessageThatFollowsFromAnotherCarriesItsIds() {
+  void causedByPropagatesIds() {
     StandardHeaders first = StandardHeaders.first("OrderPlaced").withOrigin("shop");
     StandardHeaders next =
         StandardHeaders.causedBy(first.toHeaders(), "OrderPaid").withEntityVersion(4);
@@ -70,7 +70,7 @@ class HeadersTest {
   }
 
   @Test
-  void headersThatAreNotThereOrNoNumberAreNull() {
+  void missingOrMalformedHeadersAreNull() {
     StandardHeaders none =
         StandardHeaders.of(
             List.of(
@@ -79,7 +79,7 @@ class HeadersTest {
   }
 
   @Test
-  void failureHeadersTakeTheirOwnPlaceAndLeaveTheOthersAlone() {
+  void failureHeadersReplaceOnlyThemselves() {
     List<Header> own = List.of(new Header("x", "1".getBytes(UTF_8)), new Header("x", null));
     FailureHeaders first =
         new FailureHeaders(
@@ -98,7 +98,7 @@ class HeadersTest {
   }
 
   @Test
-  void longStacksAreCut() {
+  void truncatesLongStackTraces() {
     FailureHeaders headers =
         new FailureHeaders(
             "orders",

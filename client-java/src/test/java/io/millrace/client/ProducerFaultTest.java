@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What becomes of records when brokers refuse, lose, delay or answer late. */
+/** The producer against brokers that reject, drop or delay requests and responses. */
 @Timeout(30)
 class ProducerFaultTest {
 
@@ -55,7 +55,7 @@ class ProducerFaultTest {
     cluster.close();
   }
 
-  /** The fault of the n-th PRODUCE request from now on, counted from 0. */
+  /** Injects a fault into each following produce request, numbered from 0. */
   private void onProduce(IntFunction<Fault> faults) {
     AtomicInteger count = new AtomicInteger();
     cluster.script(
@@ -113,14 +113,14 @@ class ProducerFaultTest {
         "UNKNOWN_TOPIC",
         "UNKNOWN_PARTITION"
       })
-  void repeatableRefusalsKeepOrderAndSequence(ErrorCode code) {
+  void retriableErrorsPreserveOrderAndSequence(ErrorCode code) {
     Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n % 3 == 0 ? Fault.rejectEach(code) : Fault.NONE);
     assertStoredInOrder(send(producer, 0, 20), 20);
   }
 
   @Test
-  void lostAnswersAreFoundAsDuplicates() {
+  void retryAfterLostResponseIsDeduplicated() {
     Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n % 4 == 1 ? new Fault.Drop(true) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 20);
@@ -155,7 +155,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void throttleTimeIsKept() {
+  void honorsThrottleTime() {
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(
@@ -168,12 +168,9 @@ class ProducerFaultTest {
     assertThat(System.nanoTime() - start).isGreaterThan(TimeUnit.MILLISECONDS.toNanos(390));
   }
 
-  /**
-   * The first answer is late while later batches are stored and answered: it must stay among the
-   * five that the partition remembers.
-   */
+  /** A batch with a delayed response must stay among the five that the broker remembers. */
   @Test
-  void answersThatOvertakeDoNotPushABatchOutOfTheWindow() {
+  void reorderedResponsesDoNotPushBatchOutOfWindow() {
     Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder()
@@ -189,7 +186,7 @@ class ProducerFaultTest {
     assertThat(sent.get(0).join().duplicate()).isTrue();
   }
 
-  // ------------------------------------------------------------------------------ leaders
+  // Leader changes
 
   @Test
   void followsLeaderHints() {
@@ -235,11 +232,11 @@ class ProducerFaultTest {
     assertStoredInOrder(sent, 15);
   }
 
-  /** A paused broker keeps its connections and says nothing. */
+  /** A paused broker keeps its connections open but does not respond. */
   @Test
-  void silentLeaderIsGivenUpWhenAnotherLeads() {
+  void abandonsUnresponsiveLeaderAfterElection() {
     client.close();
-    // So that the only connection of the client is the one to the leader.
+    // Connect only to the leader.
     client = MillraceClient.connect(ClientConfig.of(List.of(cluster.broker(1).address())));
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
@@ -254,13 +251,12 @@ class ProducerFaultTest {
     assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
     assertThat(stored()).isEqualTo(numbers(0, 11));
     assertThat(metadataAskedOfBroker1())
-        .as("who leads is asked of the others")
+        .as("metadata is requested from other brokers")
         .isEqualTo(askedBefore);
   }
 
-  /** Whom the client happens to be connected to must not decide whether it finds the leader. */
   @Test
-  void aBrokerThatIsCutOffIsNotTheOnlyOneAsked() {
+  void findsLeaderWhenBootstrapBrokerIsIsolated() {
     client.close();
     client = MillraceClient.connect(ClientConfig.of(List.of(cluster.broker(1).address())));
     Producer<byte[], byte[]> producer = singleBatches();
@@ -278,10 +274,10 @@ class ProducerFaultTest {
     return cluster.seen(ApiKind.METADATA).stream().filter(seen -> seen.broker() == 1).count();
   }
 
-  // ------------------------------------------------------------------------------ endings
+  // Permanent failures
 
   @Test
-  void certainlyNotStoredIsSaidWhenEveryAttemptWasRefused() {
+  void outcomeIsNotDoneWhenEveryAttemptWasRejected() {
     Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder()
@@ -295,11 +291,12 @@ class ProducerFaultTest {
     assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
     assertThat(failure.getMessage())
         .startsWith(
-            "NOT_SENT_IN_TIME: 1 record for t-0 was not taken by any leader within 300 ms; last: ");
+            "NOT_SENT_IN_TIME: no write accepted for t-0 within 300 ms; 1 record not"
+                + " stored; last error: ");
   }
 
   @Test
-  void withoutALeaderThatIsSaidFirst() {
+  void timeoutReportsMissingLeader() {
     cluster.moveLeader("t", 0, 0);
     Producer<byte[], byte[]> producer =
         client.producer(
@@ -311,15 +308,15 @@ class ProducerFaultTest {
     assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
     assertThat(failure.getMessage())
         .isEqualTo(
-            "NOT_SENT_IN_TIME: no leader for t-0 within 300 ms; 1 record was not stored; last: no"
-                + " leader is known for t-0");
+            "NOT_SENT_IN_TIME: no leader for t-0 within 300 ms; 1 record not stored; last"
+                + " error: no leader is known for t-0");
   }
 
   @ParameterizedTest
   @EnumSource(
       value = ErrorCode.class,
       names = {"REQUEST_TIMEOUT", "OUTCOME_UNKNOWN"})
-  void unknownIsSaidWhenAnAttemptMayHaveBeenProposed(ErrorCode code) {
+  void outcomeIsUnknownWhenAttemptMayHaveBeenApplied(ErrorCode code) {
     Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder()
@@ -347,9 +344,9 @@ class ProducerFaultTest {
     assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(4));
   }
 
-  /** A refusal for good leaves a gap, which the next batch declares with resume. */
+  /** A permanent rejection leaves a sequence gap, so the next batch sets the resume flag. */
   @Test
-  void batchesAfterARefusedOneGoOnWithResume() {
+  void resumesAfterRejectedBatch() {
     Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n == 2 ? Fault.rejectEach(ErrorCode.INVALID_BATCH) : Fault.NONE);
     List<CompletableFuture<RecordMetadata>> sent = send(producer, 0, 10);
@@ -381,12 +378,9 @@ class ProducerFaultTest {
     return sequences.stream().distinct().toList();
   }
 
-  /**
-   * The first batch ends with an unknown outcome and arrives after the ones behind it: it must not
-   * be stored then, and they must be, once and in order.
-   */
+  /** The first batch times out and reaches the broker after its successors. */
   @Test
-  void lateCopyOfAnUnknownBatchIsNotStoredBehindLaterOnes() {
+  void lateCopyOfTimedOutBatchIsNotStoredAfterLaterOnes() {
     Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder()
@@ -407,7 +401,6 @@ class ProducerFaultTest {
     assertThat(stored()).containsExactly("000", "002", "003", "004", "005", "006");
   }
 
-  /** The unknown batch was stored: later ones follow it. */
   @Test
   void unknownBatchThatWasStoredIsFollowedByTheNext() {
     Producer<byte[], byte[]> producer =
@@ -424,7 +417,7 @@ class ProducerFaultTest {
     assertThat(stored()).isEqualTo(numbers(0, 5));
   }
 
-  /** Five in flight are all lost from sight; those behind must come once, in order. */
+  /** Five in-flight batches time out. Later ones must still be stored once and in order. */
   @Test
   void severalUnknownBatchesDoNotDisturbLaterOnes() {
     Producer<byte[], byte[]> producer =
@@ -460,10 +453,7 @@ class ProducerFaultTest {
     assertThat(resumed()).containsExactly(3);
   }
 
-  /**
-   * As after a day without records, on a connection that nobody has closed: had the lost attempt
-   * been stored, the producer would be known again.
-   */
+  /** An idle producer has expired. Had the lost attempt been stored, the broker would know it. */
   @Test
   void forgottenProducerResumesAlsoWhenTheFirstAttemptWasLost() {
     Producer<byte[], byte[]> producer = singleBatches();
@@ -486,7 +476,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void terminalRefusalAfterALostAttemptIsUnknown() {
+  void rejectionAfterLostAttemptHasUnknownOutcome() {
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(
@@ -503,7 +493,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void wholeRequestRefusedForGoodFailsItsBatches() {
+  void permanentRequestErrorFailsAllBatches() {
     Producer<byte[], byte[]> producer = singleBatches();
     onProduce(n -> n == 0 ? Fault.reject(ErrorCode.UNSUPPORTED_VERSION) : Fault.NONE);
     MillraceException failure = failure(send(producer, 0, 1).get(0));
@@ -512,7 +502,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void deletedTopicFailsWhatWasSentToIt() {
+  void topicDeletionFailsPendingSends() {
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.deleteTopic("t");
@@ -524,7 +514,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void topicMadeAgainIsAnotherOne() {
+  void recreatedTopicIsDistinct() {
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     cluster.deleteTopic("t");
@@ -533,7 +523,7 @@ class ProducerFaultTest {
     assertThat(get(send(producer, 2, 1).get(0)).offset()).isZero();
   }
 
-  // ------------------------------------------------------------------------------ close
+  // Closing
 
   @Test
   void closeFlushes() {
@@ -547,7 +537,7 @@ class ProducerFaultTest {
   }
 
   @Test
-  void closeWithTimeoutSaysWhatMayBeStored() {
+  void closeWithTimeoutReportsOutcomes() {
     Producer<byte[], byte[]> producer = singleBatches();
     get(send(producer, 0, 1).get(0));
     onProduce(n -> new Fault.Silence(true));
@@ -583,7 +573,7 @@ class ProducerFaultTest {
         client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
     get(producer.send(to("two", 0, "a")));
     get(producer.send(to("two", 1, "a")));
-    // Partition 1 is refused a few times, then stays without an answer.
+    // Partition 1 is rejected a few times and then gets no response.
     cluster.script(
         (broker, kind, request) -> {
           if (request instanceof ProduceRequest produce

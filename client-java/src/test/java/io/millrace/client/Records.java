@@ -15,7 +15,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** Short forms for tests. */
+/** Test helpers for records, futures and client internals. */
 public final class Records {
 
   public static final int WAIT_SECONDS = 15;
@@ -56,7 +56,7 @@ public final class Records {
     }
   }
 
-  /** The failure of a future that must fail. */
+  /** Waits for a future to fail and returns its error. */
   public static MillraceException failure(CompletableFuture<?> future) {
     try {
       Object value = future.get(WAIT_SECONDS, TimeUnit.SECONDS);
@@ -68,7 +68,7 @@ public final class Records {
     }
   }
 
-  /** Polls until so many records are there. */
+  /** Polls until at least {@code count} records have arrived. */
   public static List<ConsumerRecord<byte[], byte[]>> read(Reader reader, int count) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(WAIT_SECONDS);

@@ -585,6 +585,12 @@ class GroupsIT {
     GroupAdmin.Group listed =
         client.admin().groups().list().get(30, TimeUnit.SECONDS).groups().get(0);
     assertThat(listed.name()).isEqualTo(GROUP);
+    GroupAdmin.Description described =
+        client.admin().groups().describe(listed.name()).get(30, TimeUnit.SECONDS);
+    assertThat(described.errors()).isEmpty();
+    assertThat(described.partitions()).hasSize(listed.partitions());
+    assertThat(described.partitions().values().stream().mapToLong(p -> p.lagRecords()).sum())
+        .isEqualTo(listed.lagRecords());
     assertThat(listed.retentionLeft().orElseThrow().toMillis())
         .isBetween(hour - WAIT_MILLIS, hour - 1);
     List<Gauge> gauges = cluster.broker(cluster.leaderOf(TOPIC, 0)).gauges();

@@ -3,9 +3,10 @@ package io.millrace.client.admin;
 import java.util.List;
 
 /**
- * The brokers of a cluster as one of them sees it.
+ * The cluster as seen by the responding broker.
  *
- * @param metadataLeader broker id, 0 = unknown
+ * @param metadataLeader the metadata leader's broker id, or 0 if unknown
+ * @param metadataIndex the last metadata log index that the responding broker has applied
  */
 public record ClusterDescription(
     String clusterId,
@@ -15,7 +16,10 @@ public record ClusterDescription(
     List<Broker> brokers) {
 
   /**
-   * @param reachable as seen by the answering broker
+   * One broker of the cluster.
+   *
+   * @param incarnation identifies the broker's data directory
+   * @param reachable whether the responding broker can reach it
    */
   public record Broker(int id, String host, int port, String incarnation, boolean reachable) {}
 }

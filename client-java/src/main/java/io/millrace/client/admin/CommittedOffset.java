@@ -3,11 +3,11 @@ package io.millrace.client.admin;
 import java.util.List;
 
 /**
- * What a group has stored at a partition.
+ * A consumer group's committed position in a partition.
  *
- * @param offset every record below it is processed
- * @param processedAbove further records that are processed
- * @param holder member that holds the partition's claim; empty = nobody does
+ * @param offset all records below this offset have been processed
+ * @param processedAbove records above the offset that were processed out of order
+ * @param holder the member that owns the partition, or an empty string
  */
 public record CommittedOffset(long offset, List<ProcessedRange> processedAbove, String holder) {
 

@@ -3,16 +3,16 @@ package io.millrace.client.admin;
 import io.millrace.client.internal.util.Checks;
 import java.time.Instant;
 
-/** Which offset of a partition is asked for. */
+/** Selects an offset in a partition. */
 public sealed interface OffsetSpec {
 
-  /** The first offset that is still there. */
+  /** The log start offset, which is the oldest retained record. */
   record Earliest() implements OffsetSpec {}
 
-  /** The committed end: the offset that the next record will get, as far as it is decided. */
+  /** The high watermark, which is the offset after the last committed record. */
   record Latest() implements OffsetSpec {}
 
-  /** The first record whose timestamp is at or after this; the end when there is none. */
+  /** The first record at or after a timestamp, or the high watermark if there is none. */
   record AtTime(long timestampMillis) implements OffsetSpec {}
 
   static OffsetSpec earliest() {

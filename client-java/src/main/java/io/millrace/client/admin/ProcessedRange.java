@@ -1,11 +1,14 @@
 package io.millrace.client.admin;
 
-/** Offsets from first to end, exclusive; never empty. */
+/**
+ * A non-empty range of processed offsets, from {@code first} inclusive to {@code end} exclusive.
+ */
 public record ProcessedRange(long first, long end) {
 
   public ProcessedRange {
     if (first < 0 || end <= first) {
-      throw new IllegalArgumentException("a span from " + first + " to " + end + " holds nothing");
+      throw new IllegalArgumentException(
+          "the offset range from " + first + " to " + end + " is empty or negative");
     }
   }
 

@@ -4,7 +4,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 
 /**
- * The producer's memory is used up; the record was not taken. Send it again later, or use {@code
+ * The producer's buffer is full and the record was not accepted. Retry later or use {@code
  * sendBlocking}.
  */
 public final class BufferFullException extends MillraceException {

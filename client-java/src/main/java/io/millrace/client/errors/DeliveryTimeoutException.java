@@ -4,9 +4,11 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 
 /**
- * The delivery timeout passed. Code NOT_SENT_IN_TIME: no attempt can have stored the record, it may
- * be sent again. Code DELIVERY_TIMEOUT: an attempt ended without an answer; the record is stored
- * once, before every later record of this producer in its partition, or never.
+ * A record was not acknowledged within the delivery timeout.
+ *
+ * <p>With the code NOT_SENT_IN_TIME, it was not stored and can be sent again. With
+ * DELIVERY_TIMEOUT, the outcome is unknown: it is stored at most once, and never after a later
+ * record of the same producer and partition.
  */
 public final class DeliveryTimeoutException extends MillraceException {
 

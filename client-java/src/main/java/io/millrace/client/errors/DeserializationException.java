@@ -1,8 +1,8 @@
 package io.millrace.client.errors;
 
 /**
- * The bytes of a key or value are not what the decoder expects. Permanent: the failure policy gets
- * the record as it is, bytes untouched.
+ * A serde could not decode a key or value. The failure is permanent, and the consumer's failure
+ * policy receives the record's original bytes.
  */
 public final class DeserializationException extends PermanentFailureException {
 

@@ -4,9 +4,10 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 
 /**
- * Records that this reader has read are gone from the log: a topic with fsync interval or os lost
- * its unsynced tail. Offsets from {@link #first} on may now hold other records: undo what was done
- * with the lost ones if that matters, and seek to {@link #first}.
+ * Records that were already read have been truncated from the log. This can happen after a power
+ * loss if the topic's fsync policy is {@code interval} or {@code os}. Offsets from {@link #first}
+ * on may now hold different records. Undo the effects of the lost records if necessary, then seek
+ * there.
  */
 public final class LogTruncatedException extends PartitionException {
 
@@ -19,15 +20,8 @@ public final class LogTruncatedException extends PartitionException {
     super(
         ErrorCode.LOG_TRUNCATED,
         partition,
-        "offsets "
-            + first
-            + " to "
-            + end
-            + " (exclusive) of "
-            + partition
-            + " were read and are no longer in the log. Seek to "
-            + first
-            + " to go on",
+        "offsets %s to %s (exclusive) of %s were truncated after being read; seek to %s"
+            .formatted(first, end, partition, first),
         null);
     this.first = first;
     this.end = end;

@@ -3,7 +3,7 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 
-/** The position is beyond the end of the log. */
+/** The read position is beyond the end of the log. */
 public final class OffsetOutOfRangeException extends PartitionException {
 
   private static final long serialVersionUID = 1L;
@@ -17,15 +17,8 @@ public final class OffsetOutOfRangeException extends PartitionException {
     super(
         ErrorCode.OFFSET_OUT_OF_RANGE,
         partition,
-        "position "
-            + position
-            + " of "
-            + partition
-            + " is outside the log, which holds offsets "
-            + logStartOffset
-            + " to "
-            + highWatermark
-            + " (exclusive). Seek into that range",
+        "position %s of %s is out of range; seek to an offset from %s to %s"
+            .formatted(position, partition, logStartOffset, highWatermark),
         null);
     this.position = position;
     this.logStartOffset = logStartOffset;

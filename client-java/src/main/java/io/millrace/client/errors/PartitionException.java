@@ -4,7 +4,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 
-/** What stops the reading of one partition until the application decides. */
+/** An error that stops the reading of one partition until the application seeks. */
 public abstract class PartitionException extends MillraceException {
 
   private static final long serialVersionUID = 1L;
@@ -16,7 +16,7 @@ public abstract class PartitionException extends MillraceException {
     this.partition = partition;
   }
 
-  /** Null after deserialization. */
+  /** Returns the partition, or null if the exception was deserialized. */
   public TopicPartition partition() {
     return partition;
   }

@@ -1,8 +1,8 @@
 package io.millrace.client.errors;
 
 /**
- * Thrown by a handler: this record can never be handled. It is not tried again; the failure policy
- * says what becomes of it.
+ * Thrown by a handler for a record that can never be processed. The consumer applies its failure
+ * policy without retrying.
  */
 public class PermanentFailureException extends RuntimeException {
 

@@ -1,9 +1,8 @@
 package io.millrace.client.errors;
 
 /**
- * Thrown by a handler, or given to {@code Consumer.fail}: the record is neither processed nor
- * failed. It comes again later, here or at whoever has its partition then, and its key waits for
- * it.
+ * Thrown by a handler to have the record redelivered later without counting a failure. Later
+ * records with the same key wait for it.
  */
 public class PostponedException extends RuntimeException {
 

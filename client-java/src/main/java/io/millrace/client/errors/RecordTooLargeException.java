@@ -3,7 +3,7 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 
-/** A record is over the topic's limit, or over what a batch can hold. Nothing was sent. */
+/** A record exceeds the topic's size limit or the producer's buffer. It was not stored. */
 public final class RecordTooLargeException extends MillraceException {
 
   private static final long serialVersionUID = 1L;

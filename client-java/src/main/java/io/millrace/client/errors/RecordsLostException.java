@@ -3,7 +3,7 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 
-/** Retention deleted records before they were read. Seek to {@link #logStartOffset} to go on. */
+/** Retention deleted records before they were read. Seek to {@link #logStartOffset} to continue. */
 public final class RecordsLostException extends PartitionException {
 
   private static final long serialVersionUID = 1L;
@@ -17,14 +17,8 @@ public final class RecordsLostException extends PartitionException {
     super(
         ErrorCode.OFFSET_OUT_OF_RANGE,
         partition,
-        recordsLost
-            + " records of "
-            + partition
-            + " from offset "
-            + position
-            + " were deleted by retention before they were read; the log now starts at "
-            + logStartOffset
-            + ". Seek there to go on, or read with onLost SKIP",
+        "retention deleted %s records of %s from offset %s before they were read; seek to %s"
+            .formatted(recordsLost, partition, position, logStartOffset),
         null);
     this.position = position;
     this.logStartOffset = logStartOffset;

@@ -5,8 +5,8 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 
 /**
- * A request that ended for good. Its outcome covers all attempts: a refusal that follows an attempt
- * without an answer is UNKNOWN, though the refusal alone is not.
+ * A request failed and will not be retried. The outcome covers all attempts: a rejection that
+ * follows a timed-out attempt has an unknown outcome.
  */
 public class RequestFailedException extends MillraceException {
 

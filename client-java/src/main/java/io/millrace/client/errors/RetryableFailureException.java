@@ -1,6 +1,6 @@
 package io.millrace.client.errors;
 
-/** Thrown by a handler: the same record may be handled with success a little later. */
+/** Thrown by a handler after a temporary failure. The consumer retries the record. */
 public class RetryableFailureException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;

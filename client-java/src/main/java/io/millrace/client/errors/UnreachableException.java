@@ -3,9 +3,10 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.Map;
+import java.util.StringJoiner;
 import java.util.TreeMap;
 
-/** No broker could be asked. Names every address tried and why it failed. */
+/** No broker responded. The message lists each address and its error. */
 public final class UnreachableException extends MillraceException {
 
   private static final long serialVersionUID = 1L;
@@ -17,18 +18,14 @@ public final class UnreachableException extends MillraceException {
     this.reasons = new TreeMap<>(reasons);
   }
 
-  /** Address to the reason of its last failure. */
+  /** Returns the last error for each address. */
   public Map<String, String> reasons() {
     return Map.copyOf(reasons);
   }
 
   private static String message(String summary, Map<String, String> reasons) {
-    StringBuilder message = new StringBuilder(summary).append("; tried ");
-    String separator = "";
-    for (Map.Entry<String, String> e : new TreeMap<>(reasons).entrySet()) {
-      message.append(separator).append(e.getKey()).append(" (").append(e.getValue()).append(')');
-      separator = ", ";
-    }
-    return message.append(". Check the addresses and that the brokers are running").toString();
+    StringJoiner tried = new StringJoiner(", ");
+    new TreeMap<>(reasons).forEach((address, reason) -> tried.add(address + " (" + reason + ")"));
+    return summary + "; tried " + tried + ". Check the addresses and that the brokers are running";
   }
 }

@@ -4,8 +4,8 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 
 /**
- * A batch that stays unreadable after it was fetched again: bad checksum, or larger than the
- * decompression limit. Seek to {@link #nextOffset} to skip it.
+ * A batch is still unreadable after being fetched again, for example because of a bad checksum or
+ * the decompression limit. Seek to {@link #nextOffset} to skip it.
  */
 public final class UnreadableBatchException extends PartitionException {
 
@@ -19,17 +19,8 @@ public final class UnreadableBatchException extends PartitionException {
     super(
         ErrorCode.UNREADABLE_BATCH,
         partition,
-        "the batch with offsets "
-            + baseOffset
-            + " to "
-            + nextOffset
-            + " (exclusive) of "
-            + partition
-            + " cannot be read: "
-            + cause.getMessage()
-            + ". Seek to "
-            + nextOffset
-            + " to skip it",
+        "cannot read the batch at offset %s of %s: %s. Seek to %s to skip it"
+            .formatted(baseOffset, partition, cause.getMessage(), nextOffset),
         cause);
     this.baseOffset = baseOffset;
     this.nextOffset = nextOffset;

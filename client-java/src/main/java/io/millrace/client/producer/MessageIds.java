@@ -4,15 +4,12 @@ import java.security.SecureRandom;
 import java.util.UUID;
 
 /**
- * UUIDs of version 7 (RFC 9562): 48 bits of milliseconds, then a counter and random bits, so that
- * ids made one after the other in one process also sort one after the other.
+ * Generates version 7 UUIDs (RFC 9562). Ids from one process sort in creation order. Thread-safe.
  *
  * <pre>
  *   0                47 48    51 52          63 64 65 66                127
  *   | unix time in ms  | 0111   | counter      | 10  | random             |
  * </pre>
- *
- * <p>Threads: any.
  */
 public final class MessageIds {
 
@@ -36,17 +33,17 @@ public final class MessageIds {
   public static synchronized UUID next(long nowMillis, long random) {
     if (nowMillis > lastMillis) {
       lastMillis = nowMillis;
-      // The upper half is left for ids of the same millisecond.
+      // Start in the lower half, leaving space for more ids in the same millisecond.
       counter = (int) (random >>> 53);
     } else if (++counter > COUNTER_MAX) {
-      // More ids than the counter holds, or a clock that went back: borrow the next millisecond.
+      // The counter overflowed, so borrow the next millisecond.
       lastMillis++;
       counter = 0;
     }
     return new UUID(lastMillis << 16 | VERSION | counter, VARIANT | random & RANDOM_MASK);
   }
 
-  /** When an id of this version was made. */
+  /** Returns an id's creation time in milliseconds since the epoch. */
   public static long millis(UUID id) {
     return id.getMostSignificantBits() >>> 16;
   }

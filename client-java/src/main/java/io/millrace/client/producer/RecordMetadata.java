@@ -3,11 +3,11 @@ package io.millrace.client.producer;
 import io.millrace.client.admin.FsyncPolicy;
 
 /**
- * The broker's word that a record is stored on a majority of the partition's replicas, as its fsync
- * policy says.
+ * The acknowledgement that a majority of a partition's replicas has stored a record.
  *
- * @param term leadership term in which it was acknowledged
- * @param duplicate true when an earlier attempt had stored it; it is there once
+ * @param term the Raft term of the acknowledging leader
+ * @param fsync the topic's policy, which determines whether the record is already on disk
+ * @param duplicate true if an earlier attempt had stored the record; it is still stored only once
  */
 public record RecordMetadata(
     String topic, int partition, long offset, long term, FsyncPolicy fsync, boolean duplicate) {}

@@ -6,17 +6,16 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The headers that every application needs sooner or later, under one name each. All are optional;
- * on the wire they are text.
+ * Conventional headers for deduplication and tracing. All are optional and stored as UTF-8 text.
+ * The broker does not interpret them.
  *
- * @param messageId of this message alone, see {@link MessageIds}: what a receiver that must act
- *     once remembers
- * @param correlationId the same in all messages that follow from one another
- * @param causationId messageId of the message that led to this one
- * @param type what the value is, for instance {@code OrderPlaced}
- * @param entityVersion of the thing that the key names, after this message
- * @param occurredAtMillis when that happened of which the message tells, since 1970
- * @param origin who sent it first: application or place
+ * @param messageId a unique id that consumers can use to detect redelivery
+ * @param correlationId shared by all messages of one workflow
+ * @param causationId the id of the message that caused this one
+ * @param type the event type, such as {@code OrderPlaced}
+ * @param entityVersion the version of the keyed entity after this event
+ * @param occurredAtMillis the event time in milliseconds since the epoch
+ * @param origin the application that first sent the message
  */
 public record StandardHeaders(
     String messageId,
@@ -35,13 +34,13 @@ public record StandardHeaders(
   public static final String OCCURRED_AT = "occurred-at";
   public static final String ORIGIN = "origin";
 
-  /** Of a message that follows from no other: its id is also its correlation id. */
+  /** Starts a workflow. The new message id is also the correlation id. */
   public static StandardHeaders first(String type) {
     String id = MessageIds.next().toString();
     return new StandardHeaders(id, id, null, type, null, System.currentTimeMillis(), null);
   }
 
-  /** Of a message that follows from this one. */
+  /** Continues the workflow of the record with the given headers. */
   public static StandardHeaders causedBy(List<Header> cause, String type) {
     StandardHeaders of = of(cause);
     String id = MessageIds.next().toString();
@@ -56,7 +55,7 @@ public record StandardHeaders(
         null);
   }
 
-  /** What is there of them; a number that is none is left out. */
+  /** Parses a record's headers. Missing or malformed values are null. */
   public static StandardHeaders of(List<Header> headers) {
     return new StandardHeaders(
         TextHeaders.text(headers, MESSAGE_ID),

@@ -7,10 +7,8 @@ import io.millrace.client.internal.util.Checks;
 import java.io.IOException;
 
 /**
- * JSON in UTF-8 by Jackson, which the application must have on its class path: the client does not
- * bring it.
- *
- * <p>Threads: any.
+ * A thread-safe JSON serde. The application must supply {@code jackson-databind}; the client does
+ * not depend on it.
  */
 public final class JsonSerde<T> implements Serde<T> {
 
@@ -26,7 +24,7 @@ public final class JsonSerde<T> implements Serde<T> {
     return new JsonSerde<>(new ObjectMapper(), type);
   }
 
-  /** With a mapper of the application's own settings. */
+  /** Creates a serde that uses the application's own mapper. */
   public static <T> JsonSerde<T> of(ObjectMapper mapper, Class<T> type) {
     return new JsonSerde<>(mapper, type);
   }
@@ -47,7 +45,8 @@ public final class JsonSerde<T> implements Serde<T> {
       return bytes == null ? null : mapper.readValue(bytes, type);
     } catch (IOException e) {
       throw new DeserializationException(
-          bytes.length + " bytes are no JSON of a " + type.getName() + ": " + e.getMessage(), e);
+          bytes.length + " bytes are not valid JSON for " + type.getName() + ": " + e.getMessage(),
+          e);
     }
   }
 }

@@ -72,8 +72,7 @@ public final class FakeBroker {
                 });
     ChannelFuture bound = bootstrap.bind("127.0.0.1", port).awaitUninterruptibly();
     long deadline = System.nanoTime() + BIND_NANOS;
-    // Whoever calls this port while nobody listens can be given the same one for its own end, and
-    // then talks to itself for a moment.
+    // A client connecting to the closed port can briefly occupy it through a TCP self-connect.
     while (!bound.isSuccess() && port != 0 && System.nanoTime() - deadline < 0) {
       LockSupport.parkNanos(10_000_000);
       bound = bootstrap.bind("127.0.0.1", port).awaitUninterruptibly();

@@ -20,10 +20,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
 
-/** Claims and commits as the protocol says them, without replication. Under the lock. */
+/** A model of claims and offset commits. Guarded by the cluster's lock. */
 final class FakeClaims {
 
-  /** What a partition keeps of a group. */
+  /** A consumer group's state in one partition. */
   static final class GroupState {
     long fence;
     String holder = "";
@@ -173,13 +173,13 @@ final class FakeClaims {
     of.commits++;
   }
 
-  /** How many offsets from the first to before the end are not processed. */
+  /** Counts the unprocessed offsets in a range. */
   static long missing(GroupState of, long first, long end) {
     long from = Math.max(first, of.offset);
     return from >= end ? 0 : end - from - of.processed.subSet(from, end).size();
   }
 
-  /** Null = the fetch is of the holder. */
+  /** Returns an error unless the fetch comes from the partition's owner. */
   ErrorInfo refusal(String group, ByteString topicId, int partition, long claimEpoch) {
     if (group.isEmpty()) {
       return null;

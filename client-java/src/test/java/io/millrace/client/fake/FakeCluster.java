@@ -30,19 +30,17 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /**
- * Brokers on real sockets that keep batches in memory and follow the design's rules for producers
- * and readers. What they do wrong is scripted.
- *
- * <p>Threads: one event loop; state is guarded by this object's lock, also for tests.
+ * In-memory brokers on loopback sockets, with scripted faults. They share one event loop, and their
+ * state is guarded by this object's lock.
  */
 public final class FakeCluster implements AutoCloseable {
 
-  /** Decides what goes wrong; called under the lock, once per request. */
+  /** Chooses the fault for each request. Called under the cluster's lock. */
   public interface Script {
     Fault fault(FakeBroker broker, ApiKind kind, Message request);
   }
 
-  /** One request as it came. */
+  /** A received request. */
   public record Seen(int broker, ApiKind kind, Message request) {}
 
   final MultiThreadIoEventLoopGroup loops =
@@ -71,7 +69,7 @@ public final class FakeCluster implements AutoCloseable {
     }
   }
 
-  // -------------------------------------------------------------------------------- for tests
+  // Used by tests.
 
   public FakeBroker broker(int id) {
     return brokers.get(id);
@@ -90,7 +88,7 @@ public final class FakeCluster implements AutoCloseable {
     hints = on;
   }
 
-  /** This broker answers, and does not know of any leader: the others do not reach it. */
+  /** Isolates a broker from its peers. It responds to clients but knows no leaders. */
   public void isolate(int brokerId) {
     isolated = brokerId;
   }
@@ -99,7 +97,7 @@ public final class FakeCluster implements AutoCloseable {
     clusterId = id;
   }
 
-  /** Base sequences of all batches as they came. */
+  /** Returns the base sequences of all batches in arrival order. */
   public synchronized List<Integer> sequences() {
     return List.copyOf(sequences);
   }
@@ -135,7 +133,6 @@ public final class FakeCluster implements AutoCloseable {
     metadataIndex++;
   }
 
-  /** Further ones of a topic, behind those that it has. */
   public synchronized void addPartitions(String name, int count) {
     List<FakePartition> list = topics.get(name);
     FakePartition first = list.get(0);
@@ -146,7 +143,7 @@ public final class FakeCluster implements AutoCloseable {
     metadataIndex++;
   }
 
-  /** As a broker that is behind would show it: under the same metadata index. */
+  /** Removes a topic without advancing the metadata index, as a lagging broker would report it. */
   public synchronized void deleteTopicQuietly(String name) {
     topics.remove(name);
   }
@@ -164,7 +161,7 @@ public final class FakeCluster implements AutoCloseable {
     return topics.get(topic).get(partition);
   }
 
-  /** 0 = no leader. */
+  /** Starts a new term. Broker 0 means no leader. */
   public synchronized void moveLeader(String topic, int partition, int broker) {
     FakePartition p = partition(topic, partition);
     p.leader = broker;
@@ -193,7 +190,7 @@ public final class FakeCluster implements AutoCloseable {
     groups.coordinator = broker;
   }
 
-  /** Committed offset of a group; -1 = none, perhaps because the topic is still to be made. */
+  /** Returns a group's committed offset, or -1 if it or the topic does not exist. */
   public synchronized long committed(String group, String topic, int partition) {
     if (!topics.containsKey(topic)) {
       return -1;
@@ -201,7 +198,7 @@ public final class FakeCluster implements AutoCloseable {
     return claims.groupState(group, partition(topic, partition).topicId, partition).offset;
   }
 
-  /** Offsets above it that are processed. */
+  /** Returns the processed offsets above the committed offset. */
   public synchronized List<Long> processedAbove(String group, String topic, int partition) {
     return List.copyOf(
         claims.groupState(group, partition(topic, partition).topicId, partition).processed);
@@ -212,7 +209,7 @@ public final class FakeCluster implements AutoCloseable {
     return claims.groupState(group, partition(topic, partition).topicId, partition).held;
   }
 
-  /** As a newer claim would. */
+  /** Fences the owner, as a newer claim would. */
   public synchronized void fence(String group, String topic, int partition, long epoch) {
     FakeClaims.GroupState groupState =
         claims.groupState(group, partition(topic, partition).topicId, partition);
@@ -232,12 +229,12 @@ public final class FakeCluster implements AutoCloseable {
     return groups.lastHeartbeat(group, member);
   }
 
-  /** As the coordinator does after a session, or by force. */
+  /** Removes a member, as a session timeout would. */
   public synchronized void removeMember(String group, String member) {
     groups.remove(group, member);
   }
 
-  /** Retention: everything below is gone. */
+  /** Advances the log start offset, as retention would. */
   public synchronized void deleteBelow(String topic, int partition, long offset) {
     FakePartition p = partition(topic, partition);
     p.logStartOffset = offset;
@@ -269,18 +266,18 @@ public final class FakeCluster implements AutoCloseable {
     loops.shutdownGracefully(0, 2, TimeUnit.SECONDS).syncUninterruptibly();
   }
 
-  // -------------------------------------------------------------------------------- for the fakes
+  // Used by the other fakes.
 
   synchronized void handle(FakeBroker broker, Channel channel, Frame frame) {
     requests.handle(broker, channel, frame);
   }
 
-  /** As a new leader of the same partitions. */
+  /** Unblocks all producers, as a leader change would. */
   public synchronized void resetProducerState(String topic) {
     topics.get(topic).forEach(p -> p.producers.newLeader());
   }
 
-  /** Runs under the lock, after that time. */
+  /** Runs an action under the cluster's lock after a delay. */
   public void later(long millis, Runnable action) {
     loops
         .next()
@@ -333,7 +330,7 @@ public final class FakeCluster implements AutoCloseable {
                 .build()));
   }
 
-  /** A null channel swallows the answer. */
+  /** Sends a response, or drops it if the channel is null. */
   void send(Channel channel, ApiKind kind, int correlation, Message header, ByteBuffer payload) {
     if (channel != null) {
       ByteBuf body = payload == null ? null : Unpooled.wrappedBuffer(payload);

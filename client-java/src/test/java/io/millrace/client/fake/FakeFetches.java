@@ -14,7 +14,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Long polls with credit, as a broker's: whole batches while credit is left, then a limit. */
+/** A model of long polls and credit. Returns whole batches while credit remains. */
 final class FakeFetches {
 
   private static final long LOOK_AGAIN_MILLIS = 3;
@@ -96,7 +96,7 @@ final class FakeFetches {
           long next = FakePartition.nextOffset(batch);
           boolean tooMuch = bytes > 0 && bytes + batch.remaining() > request.getMaxBytes();
           long fresh = next - at;
-          // One that is larger than the credit goes whole, and alone.
+          // A batch larger than the credit is sent alone.
           boolean tooMany = size > 0 && fresh > allowedHere;
           if (next > p.visibleEnd() || tooMuch || tooMany) {
             break;
@@ -124,8 +124,8 @@ final class FakeFetches {
   }
 
   /**
-   * What may be handed over of what was sent before, counted as a broker does: of the other
-   * partitions everything may be with the application.
+   * Computes how many buffered records may be delivered. Like the broker, it assumes that the
+   * application holds all records sent for other partitions.
    */
   private static List<Long> deliverUpTo(FetchRequest request) {
     long limit = request.getPrefetchRecords();

@@ -20,7 +20,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
-/** Membership as the protocol says it, without replication. Under the lock. */
+/** A model of the group coordinator. Guarded by the cluster's lock. */
 final class FakeGroups {
 
   private static final long LOOK_AGAIN_MILLIS = 3;
@@ -64,14 +64,12 @@ final class FakeGroups {
     return groups.get(group).members.get(member).last;
   }
 
-  /** As after its session, or by force. */
+  /** Removes a member, as a session timeout would. */
   void remove(String group, String member) {
     Group of = groups.get(group);
     of.members.remove(member);
     rebalance(of);
   }
-
-  // -------------------------------------------------------------------------------- heartbeats
 
   void heartbeat(
       FakeBroker broker, Channel channel, int correlation, GroupHeartbeatRequest request) {
@@ -129,7 +127,7 @@ final class FakeGroups {
     look(group, channel, correlation, request, number, deadline);
   }
 
-  /** A static member's next life. */
+  /** Handles the restart of a static member. */
   private static void takePlace(Group group, GroupHeartbeatRequest request) {
     if (!request.getInstance().isEmpty()) {
       group.members.values().removeIf(m -> m.last.getInstance().equals(request.getInstance()));
@@ -218,7 +216,7 @@ final class FakeGroups {
     return response.build().hashCode() * 2L + 1;
   }
 
-  /** Evenly in the order of member ids; what changes hands gets a new epoch. */
+  /** Assigns partitions evenly in member id order. A partition that moves gets a new epoch. */
   private void rebalance(Group group) {
     Map<PartId, Target> before = new HashMap<>(group.targets);
     group.targets.clear();

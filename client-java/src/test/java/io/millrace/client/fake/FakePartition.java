@@ -29,7 +29,7 @@ public final class FakePartition {
   long logStartOffset;
   long end;
 
-  /** The partition pretends to end here; records above are not readable yet. */
+  /** An artificial high watermark. */
   long readableEnd = Long.MAX_VALUE;
 
   FakePartition(String topic, ByteString topicId, int partition, int maxRecordBytes, int leader) {

@@ -7,12 +7,12 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
 
-/** The rules of a partition for idempotent producers, as the design states them. */
+/** A model of the broker's sequence checks for idempotent producers. */
 final class FakeProducers {
 
   record Stored(int firstSequence, int lastSequence, long baseOffset) {}
 
-  /** Accept = both null; duplicate = where it went; else the refusal. */
+  /** The original position of a duplicate, or an error. Both are null if the batch is accepted. */
   record Decision(Stored duplicate, ErrorCode refusal) {
     static final Decision ACCEPT = new Decision(null, null);
 
@@ -59,7 +59,7 @@ final class FakeProducers {
         first > expected ? ErrorCode.OUT_OF_ORDER_SEQUENCE : ErrorCode.SEQUENCE_BELOW_WINDOW);
   }
 
-  /** Closes the lane until the sequence is retried. */
+  /** Blocks the producer's later batches until this sequence is retried. */
   void rejected(BatchHeader batch) {
     Producer producer = producers.get(batch.producerId());
     if (producer != null
@@ -85,7 +85,7 @@ final class FakeProducers {
     closedAt.clear();
   }
 
-  /** What a new leader knows: the log, not which lanes were closed. */
+  /** A new leader knows the log, but not which producers were blocked. */
   void newLeader() {
     closedAt.clear();
   }

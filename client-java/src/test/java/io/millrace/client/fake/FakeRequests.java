@@ -16,6 +16,7 @@ import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.DeleteTopicResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.InitProducerIdResponse;
@@ -36,10 +37,7 @@ import io.netty.channel.Channel;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/**
- * What the brokers of a {@link FakeCluster} do with each request, and do wrong with it. Under the
- * cluster's lock.
- */
+/** Handles requests and injects faults for a {@link FakeCluster}, under the cluster's lock. */
 final class FakeRequests {
 
   private final FakeCluster cluster;
@@ -166,6 +164,10 @@ final class FakeRequests {
             correlation,
             DeleteTopicResponse.newBuilder().setContext(cluster.context()).build(),
             null);
+      }
+      case GROUP_DELETE -> {
+        var response = GroupDeleteResponse.newBuilder().setFenceEpoch(7).build();
+        cluster.send(channel, kind, correlation, response, null);
       }
       case BROKER_STATUS ->
           cluster.send(

@@ -4,28 +4,28 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 
-/** What a broker does with one request instead of answering it. */
+/** A fault that a fake broker injects into one request. */
 public sealed interface Fault {
 
-  /** Nothing wrong. */
+  /** Handles the request normally. */
   record None() implements Fault {}
 
-  /** Answers the whole request with this error; nothing is applied. */
+  /** Rejects the whole request. */
   record Reject(ErrorInfo error, int throttleMillis) implements Fault {}
 
-  /** Answers each batch or partition with this error; nothing is applied. */
+  /** Rejects each batch or partition. */
   record RejectEach(ErrorInfo error, int throttleMillis) implements Fault {}
 
-  /** Applies and then answers each batch with this error. */
+  /** Applies the request, then reports an error for each batch. */
   record ApplyThenFail(ErrorInfo error) implements Fault {}
 
-  /** Closes the connection; applied before if so stated. */
+  /** Closes the connection, optionally after applying the request. */
   record Drop(boolean afterApply) implements Fault {}
 
-  /** Never answers; applied if so stated. */
+  /** Never responds, but optionally applies the request. */
   record Silence(boolean apply) implements Fault {}
 
-  /** Applies and answers after that time. */
+  /** Responds after a delay. */
   record Delay(long millis, boolean applyLate) implements Fault {}
 
   Fault NONE = new None();

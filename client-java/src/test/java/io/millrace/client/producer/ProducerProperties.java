@@ -37,9 +37,8 @@ import net.jqwik.api.lifecycle.AfterContainer;
 import net.jqwik.api.lifecycle.BeforeContainer;
 
 /**
- * Random faults against brokers that follow the design's producer rules: what was acknowledged is
- * stored once, where the receipt says; what is certainly not stored is nowhere; nothing is stored
- * twice; and what is stored of a key is in the order of sending.
+ * Under random faults, acknowledged records are stored at their reported offset, NOT_DONE records
+ * are absent, and no record is duplicated or reordered.
  */
 class ProducerProperties {
 
@@ -60,7 +59,7 @@ class ProducerProperties {
     cluster.close();
   }
 
-  /** What happens to one PRODUCE request; MOVE also elects another leader. */
+  /** The fault for one produce request. MOVE also changes the leader. */
   private enum Trouble {
     NONE,
     DROP_BEFORE,
@@ -94,9 +93,9 @@ class ProducerProperties {
     assertThat(run.failures).isEmpty();
   }
 
-  /** With so little time some records end as unknown, or certainly not stored. */
+  /** The short delivery timeout makes some records fail as UNKNOWN or NOT_DONE. */
   @Property(tries = 40, shrinking = ShrinkingMode.BOUNDED)
-  void outcomesAreTrue(
+  void reportedOutcomesMatchTheLog(
       @ForAll("troubles") List<Trouble> troubles,
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
@@ -193,11 +192,11 @@ class ProducerProperties {
           } catch (ExecutionException e) {
             failures.put(i, (MillraceException) e.getCause());
           } catch (TimeoutException e) {
-            throw new AssertionError("record " + i + " is not decided: " + troubles, e);
+            throw new AssertionError("record " + i + " did not complete: " + troubles, e);
           }
         }
       }
-      // Late copies have arrived after this.
+      // Wait for delayed requests to arrive.
       CompletableFuture<Void> settled = new CompletableFuture<>();
       cluster.later(MOST_DELAY_MILLIS + 20, () -> settled.complete(null));
       settled.get(10, TimeUnit.SECONDS);
@@ -213,14 +212,14 @@ class ProducerProperties {
         }
         assertThat(numbers).as("order of partition %d: %s", p, troubles).isSorted();
         Set<Integer> once = new HashSet<>(numbers);
-        assertThat(once).as("nothing twice").hasSize(numbers.size());
+        assertThat(once).as("no duplicates").hasSize(numbers.size());
         for (int i = p; i < futures.size(); i += PARTITIONS) {
           MillraceException failure = failures.get(i);
           if (failure == null) {
             long offset = futures.get(i).join().offset();
-            assertThat(numbers.get((int) offset)).as("receipt of %d: %s", i, troubles).isEqualTo(i);
+            assertThat(numbers.get((int) offset)).as("ack of %d: %s", i, troubles).isEqualTo(i);
           } else if (failure.outcome() == Outcome.NOT_DONE) {
-            assertThat(once).as("%d was said to be not stored: %s", i, troubles).doesNotContain(i);
+            assertThat(once).as("%d was reported as not stored: %s", i, troubles).doesNotContain(i);
           }
         }
       }

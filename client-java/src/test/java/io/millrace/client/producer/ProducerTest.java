@@ -45,7 +45,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What a producer does while nothing goes wrong, and what it refuses. */
+/** Batching, partitioning, validation and callbacks of the producer. */
 @Timeout(30)
 class ProducerTest {
 
@@ -66,7 +66,7 @@ class ProducerTest {
   }
 
   @Test
-  void receiptNamesWhereTheRecordIs() {
+  void ackReportsPartitionAndOffset() {
     Producer<byte[], byte[]> producer = client.producer();
     assertThat(get(producer.send(to("t", 4, "a"))))
         .isEqualTo(new RecordMetadata("t", 4, 0, 1, FsyncPolicy.ALWAYS, false));
@@ -222,7 +222,7 @@ class ProducerTest {
     assertThat(next).hasSize(4).allSatisfy((k, n) -> assertThat(n).isEqualTo(5_000));
   }
 
-  // ------------------------------------------------------------------------------ refusals
+  // Validation
 
   @Test
   void unknownTopicIsReportedByName() {
@@ -236,7 +236,7 @@ class ProducerTest {
   }
 
   @Test
-  void topicThatAppearsWhileItIsAskedForIsUsed() {
+  void waitsForTopicCreatedDuringSend() {
     Producer<byte[], byte[]> producer = client.producer();
     CompletableFuture<RecordMetadata> early = producer.send(to("late", 0, "early"));
     await().until(() -> cluster.seen(ApiKind.METADATA).size() > 2);
@@ -247,22 +247,21 @@ class ProducerTest {
   }
 
   @Test
-  void illegalTopicNameIsRefusedAtOnce() {
+  void rejectsIllegalTopicName() {
     Producer<byte[], byte[]> producer = client.producer();
-    CompletableFuture<RecordMetadata> future = producer.send(keyed("no/slash", "k", "v"));
-    assertThat(future).isCompletedExceptionally();
-    assertThat(failure(future)).isInstanceOf(IllegalArgumentException.class);
-    assertThat(failure(future).getMessage()).contains("no/slash").contains("'/'");
+    assertThatThrownBy(() -> producer.send(keyed("no/slash", "k", "v")))
+        .isInstanceOf(IllegalArgumentException.class)
+        .hasMessageContainingAll("no/slash", "'/'");
   }
 
   @Test
-  void missingPartsAreNamed() {
+  void rejectsNullArguments() {
     Producer<byte[], byte[]> producer = client.producer();
     List<Header> holes = new ArrayList<>();
     holes.add(null);
-    assertThat(failure(producer.send(keyed(null, "k", "v"))).getMessage()).contains("topic name");
-    assertThat(failure(producer.send(keyed("t", "k", "v").withHeaders(holes))).getMessage())
-        .contains("header 0 is null");
+    assertThatThrownBy(() -> keyed(null, "k", "v")).hasMessage("topic is null");
+    assertThatThrownBy(() -> producer.send(keyed("t", "k", "v").withHeaders(holes)))
+        .hasMessage("header 0 is null");
   }
 
   @Test
@@ -276,7 +275,7 @@ class ProducerTest {
   }
 
   @Test
-  void oversizedRecordIsRefusedBeforeItIsSent() {
+  void rejectsOversizedRecordBeforeSending() {
     cluster.createTopic("small", 1, 1_000);
     Producer<byte[], byte[]> producer = client.producer();
     get(producer.send(to("small", 0, "x".repeat(1_000))));
@@ -291,13 +290,13 @@ class ProducerTest {
   }
 
   @Test
-  void badTimestampIsRefused() {
+  void rejectsInvalidTimestamp() {
     Producer<byte[], byte[]> producer = client.producer();
     ProducerRecord<byte[], byte[]> record = to("t", 0, "v");
-    assertThat(failure(producer.send(record.withTimestamp(-5))))
+    assertThatThrownBy(() -> producer.send(record.withTimestamp(-5)))
         .isInstanceOf(IllegalArgumentException.class);
-    assertThat(
-            failure(producer.send(record.withTimestamp(System.currentTimeMillis() + 90_000_000L))))
+    assertThatThrownBy(
+            () -> producer.send(record.withTimestamp(System.currentTimeMillis() + 90_000_000L)))
         .isInstanceOf(IllegalArgumentException.class);
     assertThatThrownBy(() -> producer.send(null)).isInstanceOf(IllegalArgumentException.class);
   }
@@ -327,7 +326,7 @@ class ProducerTest {
     }
     assertThat(failure(refused)).isInstanceOf(BufferFullException.class);
     assertThat(failure(refused).outcome()).isEqualTo(Outcome.NOT_DONE);
-    // How full the last batches are depends on when lingering ended; the bound does not.
+    // The size of the last batches depends on timing, but the limit does not.
     assertThat(taken.size()).isBetween(15, 62);
     assertThat(failure(producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofMillis(50))))
         .isInstanceOf(BufferFullException.class);
@@ -343,7 +342,7 @@ class ProducerTest {
   }
 
   @Test
-  void memoryComesBack() {
+  void releasesMemoryAfterAck() {
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().batchBytes(4 << 10).bufferBytes(32 << 10).build());
     // A record that waits for its topic is counted twice while it moves into a batch.
@@ -358,7 +357,7 @@ class ProducerTest {
     }
   }
 
-  // ------------------------------------------------------------------------------ no broker
+  // Unreachable brokers
 
   @Test
   void sendReturnsAtOnceWithoutBrokersAndFailsAsNotSent() {
@@ -388,7 +387,7 @@ class ProducerTest {
   }
 
   @Test
-  void brokerThatGoesAwayAfterwardsIsNamedInTheFailure() {
+  void errorNamesStoppedBroker() {
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(400)).build());
     get(producer.send(to("t", 0, "first")));
@@ -398,7 +397,7 @@ class ProducerTest {
     assertThat(failure.getMessage()).contains(cluster.broker(1).address());
   }
 
-  // ------------------------------------------------------------------------------ callbacks
+  // Callbacks
 
   @Test
   void callbackMaySendAndClose() {

@@ -15,7 +15,7 @@ class SerdeTest {
   record Order(String goods, int count) {}
 
   @Test
-  void textIsUtf8AndOtherBytesAreRefused() {
+  void stringSerdeRejectsInvalidUtf8() {
     Serde<String> text = Serdes.string();
     assertThat(text.deserialize(text.serialize("größer"))).isEqualTo("größer");
     assertThatThrownBy(() -> text.deserialize(new byte[] {(byte) 0xc3, 0x28}))

@@ -355,7 +355,7 @@ final class GroupAdminImpl implements GroupAdmin {
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), Conversions::cluster);
   }
 
-  /** Sends a request to every broker once. Fails only if none of them responds. */
+  /** Sends a request to every broker once. Fails on a permanent error or if none responds. */
   private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokers(
       Api<R> api, Deadline deadline, RequestDriver.Request request, Function<R, List<T>> results) {
     return describeCluster(deadline)
@@ -378,6 +378,10 @@ final class GroupAdminImpl implements GroupAdmin {
       try {
         results.addAll(call.getValue().join());
       } catch (CompletionException e) {
+        if (e.getCause() instanceof MillraceException error && RequestDriver.isPermanent(error)) {
+          throw error;
+        }
+
         errors.add("broker " + call.getKey() + ": " + e.getCause().getMessage());
       }
     }

@@ -10,17 +10,15 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /**
- * Chooses a broker for requests that any broker can answer: one with an open connection if there is
- * one, not one that owes answers and is silent, in turn.
- *
- * <p>Threads: any.
+ * Picks brokers in turn for requests that any broker can serve, preferring those that are connected
+ * and responsive. Thread-safe.
  */
 final class BrokerPicker {
 
-  /** Only passed over while another one can be asked, so a wrong guess costs nothing. */
+  /** A broker silent for this long is tried last, so a false suspicion is harmless. */
   private static final long SILENT_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
-  /** Of five brokers two can be cut off together; among three there is one that knows better. */
+  /** Two of five brokers can be isolated together. Any three include one from the majority. */
   private static final int MIN_USABLE_BROKERS = 3;
 
   private final List<BrokerAddress> bootstrap;
@@ -34,17 +32,14 @@ final class BrokerPicker {
     this.connections = connections;
   }
 
-  /** Known brokers first, then the bootstrap list: addresses may have changed since. */
+  /** Returns the known brokers followed by the bootstrap addresses, in case brokers have moved. */
   Set<BrokerAddress> all() {
     Set<BrokerAddress> all = new LinkedHashSet<>(view.get().brokers().values());
     all.addAll(bootstrap);
     return all;
   }
 
-  /**
-   * Connects to further brokers in the background until there are some to take turns with. Nobody
-   * waits for it: an address that does not answer costs no request its time.
-   */
+  /** Connects to more brokers in the background if too few are usable. */
   void openMore() {
     List<BrokerAddress> others = new ArrayList<>();
     int usable = 0;
@@ -60,7 +55,7 @@ final class BrokerPicker {
     }
   }
 
-  /** Null when all were tried. */
+  /** Returns a broker that has not been tried, or null. */
   synchronized BrokerAddress next(Set<BrokerAddress> tried) {
     List<BrokerAddress> candidates = all().stream().filter(a -> !tried.contains(a)).toList();
     if (candidates.isEmpty()) {

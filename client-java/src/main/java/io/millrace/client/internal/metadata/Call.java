@@ -49,13 +49,10 @@ public abstract class Call<T> {
 
   /** Returns the error to report when the deadline has passed. */
   MillraceException timeoutError() {
+    ErrorCode code = maybeApplied ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.NOT_READY;
+    String reason = lastError == null ? "" : ": " + lastError().replace(code + ": ", "");
     return new MillraceException(
-        maybeApplied ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.NOT_READY,
-        "%s timed out after %s ms%s"
-            .formatted(
-                description,
-                deadline.timeoutMillis(),
-                lastError == null ? "" : ": " + lastError()));
+        code, description + " timed out after " + deadline.timeoutMillis() + " ms" + reason);
   }
 
   /** Returns why the last attempt failed, or an empty string. May be called from any thread. */

@@ -4,12 +4,11 @@ import io.millrace.client.internal.network.BrokerAddress;
 import java.util.Map;
 
 /**
- * What the client knows of brokers and topics. Immutable.
+ * An immutable snapshot of the client's metadata.
  *
- * @param index of the metadata log that it shows at least
- * @param topics by name; only those that were asked for
- * @param coordinator broker that leads the metadata group, and with it coordinates all groups; 0 =
- *     none known
+ * @param index the highest metadata log index that the client has seen
+ * @param topics the topics in use, by name
+ * @param coordinator the id of the metadata leader, which coordinates all consumer groups, or 0
  */
 public record ClusterView(
     long index,
@@ -19,12 +18,12 @@ public record ClusterView(
 
   static final ClusterView EMPTY = new ClusterView(0, Map.of(), Map.of(), 0);
 
-  /** Null when not known. */
+  /** Returns the topic, or null if it is unknown. */
   public TopicView topic(String name) {
     return topics.get(name);
   }
 
-  /** Null when not known. */
+  /** Returns the broker's address, or null if it is unknown. */
   public BrokerAddress broker(int id) {
     return brokers.get(id);
   }

@@ -37,21 +37,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brokers, topics and leaders as last heard. Refreshed when someone misses something, when a broker
- * no longer leads, and now and then.
+ * Caches brokers, topics and partition leaders. It refreshes periodically, and whenever a caller
+ * finds something missing or stale.
  *
- * <p>Owns: the view, which never goes back to an older metadata index: such an answer is dropped
- * and another broker asked. Leaders do not stand in the metadata log; among those the higher term
+ * <p>The cache never moves backwards. A response with an older metadata index is dropped and
+ * another broker is asked. Partition leaders are not in the metadata log, so the higher Raft term
  * wins.
  *
- * <p>Threads: any. One refresh is under way at a time; who asks meanwhile gets the next one.
- * Listeners run on an event loop or on the thread that brought a leader hint, outside the lock.
+ * <p>Thread-safe. One refresh is in flight at a time. Listeners run outside the lock, on the event
+ * loop or on the thread that supplied a leader hint.
  */
 public final class MetadataCache {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataCache.class);
 
-  /** A topic that does not exist is asked for as long as somebody wants it, and so long after. */
+  /** A nonexistent topic is dropped from refreshes this long after it was last wanted. */
   private static final long UNKNOWN_TOPIC_EXPIRY_NANOS = TimeUnit.SECONDS.toNanos(3);
 
   private static final long MIN_REFRESH_INTERVAL_MILLIS = 20;
@@ -68,7 +68,7 @@ public final class MetadataCache {
   private final RequestDriver requests;
   private final FatalErrorHandler errors;
 
-  /** What refreshes ask for, and when each was wanted last. */
+  /** The topics to refresh, and when each was last wanted. */
   private final Map<String, Long> trackedTopics = new ConcurrentHashMap<>();
 
   private final Map<String, Long> saidUnknownNanos = new ConcurrentHashMap<>();
@@ -104,7 +104,7 @@ public final class MetadataCache {
     return requests;
   }
 
-  /** For every request: who asks, how long it waits, and what it has seen. */
+  /** Builds the context that every request carries: client id, timeout and metadata index. */
   public RequestContext context(long waitMillis) {
     return RequestContext.newBuilder()
         .setClientId(config.clientId())
@@ -113,7 +113,7 @@ public final class MetadataCache {
         .build();
   }
 
-  /** Runs after every change and after every refresh. */
+  /** Adds a listener that runs after every change and every refresh. */
   public void addListener(Runnable listener) {
     listeners.add(listener);
   }
@@ -123,8 +123,8 @@ public final class MetadataCache {
   }
 
   /**
-   * Includes the topic in refreshes from now on. One that does not exist is left out again after a
-   * while: who waits for it says so at every look.
+   * Includes a topic in refreshes. A caller waiting for a nonexistent topic must repeat this call
+   * to keep it included.
    */
   public void want(String topic) {
     if (trackedTopics.put(topic, Ticks.now()) == null) {
@@ -140,7 +140,7 @@ public final class MetadataCache {
     saidUnknownNanos.keySet().retainAll(trackedTopics.keySet());
   }
 
-  /** When a broker last said that this topic does not exist ({@link Ticks}); -1 = none has. */
+  /** Returns when a broker last reported the topic as unknown, in {@link Ticks}, or -1. */
   public long saidUnknownNanos(String topic) {
     return saidUnknownNanos.getOrDefault(topic, -1L);
   }
@@ -161,22 +161,21 @@ public final class MetadataCache {
     return last != null && last.nanos() >= sinceNanos ? last.error() : null;
   }
 
-  /** Addresses of known brokers and of the bootstrap list with their last failure. */
+  /** Returns the connection state of every known address, for error messages. */
   public Map<String, String> failures() {
     return connections.failures(picker.all());
   }
 
   /**
-   * Something that is known proved wrong, or is missing. A refresh that is under way already is
-   * enough. The broker that was asked so far may know no better, for instance because the others do
-   * not reach it; so from now on more than one is asked in turn.
+   * Starts a refresh unless one is in flight. Also connects to more brokers, because the current
+   * one may be isolated and have stale metadata itself.
    */
   public void refreshSoon() {
     picker.openMore();
     start(null, false);
   }
 
-  /** Completes with what a request that begins after this call brings. */
+  /** Returns the result of a refresh that starts after this call. */
   public CompletableFuture<ClusterView> refresh() {
     CompletableFuture<ClusterView> waiter = new CompletableFuture<>();
     start(waiter, true);
@@ -184,7 +183,7 @@ public final class MetadataCache {
   }
 
   /**
-   * @param fresh one that is under way is not enough: another follows it
+   * @param fresh true to start another refresh after one that is already in flight
    */
   private void start(CompletableFuture<ClusterView> waiterOrNull, boolean fresh) {
     long delayNanos;
@@ -248,7 +247,7 @@ public final class MetadataCache {
       if (failure instanceof MillraceException e && RequestDriver.isPermanent(e)) {
         rejection = new Rejection(e, Ticks.now());
       }
-      LOG.debug("metadata refresh failed: {}", failure.getMessage());
+      LOG.debug("Metadata refresh failed: {}", failure.getMessage());
       served.forEach(w -> w.completeExceptionally(failure));
     } else if (!stale) {
 
@@ -260,7 +259,7 @@ public final class MetadataCache {
     }
   }
 
-  /** False when the answer is older than what is known. */
+  /** Updates the cache. Returns false if the response is older than the cache. */
   private boolean apply(MetadataResponse response, Set<String> requested) {
     Map<Integer, BrokerAddress> brokers = new HashMap<>();
     for (BrokerInfo broker : response.getBrokersList()) {
@@ -269,7 +268,7 @@ public final class MetadataCache {
     synchronized (lock) {
       long index = response.getContext().getMetadataIndex();
       if (index < view.index()) {
-        LOG.debug("metadata index {} is older than {}: dropped", index, view.index());
+        LOG.debug("Ignoring metadata at index {}, which is older than {}", index, view.index());
         return false;
       }
       Map<String, TopicView> topics = new HashMap<>(view.topics());
@@ -299,7 +298,7 @@ public final class MetadataCache {
     saidUnknownNanos.put(topic, Ticks.now());
   }
 
-  /** A broker named the leader, or with leader 0 only said that it is not itself. */
+  /** Applies the leader named in an error response, unless the hint is empty or stale. */
   public void leaderHint(String topic, ByteString topicId, int partition, LeaderHint hint) {
     synchronized (lock) {
       TopicView known = view.topic(topic);
@@ -321,7 +320,7 @@ public final class MetadataCache {
     listeners.forEach(Runnable::run);
   }
 
-  /** A broker named the coordinator, or with broker 0 only said that it is not itself. */
+  /** Applies the coordinator named in an error response, unless the hint is empty. */
   public void coordinatorHint(LeaderHint hint) {
     synchronized (lock) {
       if (hint.getBrokerId() == TopicView.NO_LEADER || hint.getBrokerId() == view.coordinator()) {
@@ -333,7 +332,7 @@ public final class MetadataCache {
     listeners.forEach(Runnable::run);
   }
 
-  /** A topic that this client created: known without another request. */
+  /** Caches a topic that this client has just created or altered. */
   public void updateTopic(TopicInfo info, long index) {
     synchronized (lock) {
       Map<String, TopicView> topics = new HashMap<>(view.topics());
@@ -349,7 +348,7 @@ public final class MetadataCache {
     listeners.forEach(Runnable::run);
   }
 
-  /** From any answer: later metadata must show at least this. */
+  /** Requires later responses to reflect at least this index (read-your-writes). */
   public void advanceIndex(long index) {
     synchronized (lock) {
       if (index > view.index()) {
@@ -359,9 +358,9 @@ public final class MetadataCache {
   }
 
   /**
-   * Waits until the topic is known; for an application's thread, not for an event loop.
+   * Blocks until the topic is known. Must not be called on the event loop.
    *
-   * @throws UnknownTopicException when brokers go on saying that it does not exist
+   * @throws UnknownTopicException if the topic does not exist
    */
   public TopicView awaitTopic(String topic, long timeoutMillis) throws InterruptedException {
     long start = Ticks.now();
@@ -379,9 +378,9 @@ public final class MetadataCache {
       long left = timeoutMillis - TimeUnit.NANOSECONDS.toMillis(Ticks.now() - start);
       if (left <= 0) {
         throw new UnreachableException(
-            "nothing is known of topic '" + topic + "' after " + timeoutMillis + " ms", failures());
+            "no metadata for topic '" + topic + "' after " + timeoutMillis + " ms", failures());
       }
-      // The broker that was asked so far may be cut off, and not know what is new.
+      // The current broker may be isolated and unaware of a new topic.
       picker.openMore();
       try {
         refresh().get(Math.min(left, WAIT_SLICE_MILLIS), TimeUnit.MILLISECONDS);
@@ -389,9 +388,9 @@ public final class MetadataCache {
         if (closed) {
           throw closedError();
         }
-        LOG.debug("asking for topic {} failed: {}", topic, e.getCause().getMessage());
+        LOG.debug("Failed to fetch metadata for topic {}: {}", topic, e.getCause().getMessage());
       } catch (TimeoutException e) {
-        LOG.trace("no answer about topic {} yet", topic);
+        LOG.trace("Still waiting for metadata of topic {}", topic);
       }
     }
   }

@@ -8,10 +8,10 @@ import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.Arrays;
 
-/** A topic as the client knows it. Immutable. */
+/** An immutable snapshot of a topic's id and partition leaders. */
 public final class TopicView {
 
-  /** As broker id: no leader known. */
+  /** The broker id that stands for an unknown leader. */
   public static final int NO_LEADER = 0;
 
   private final String name;
@@ -31,7 +31,7 @@ public final class TopicView {
     this.terms = terms;
   }
 
-  /** Keeps leaders of a higher term that are known already: two brokers may differ in them. */
+  /** Merges a response with the previous view, which may be null. The higher term's leader wins. */
   public static TopicView of(TopicInfo info, TopicView known) {
     int count = info.getPartitionsCount();
     int[] leaders = new int[count];
@@ -70,8 +70,8 @@ public final class TopicView {
   }
 
   /**
-   * The UUID's 16 bytes: requests name topics by it, so that a topic that was deleted and made
-   * again is another one.
+   * Returns the 16-byte topic id. Requests use it instead of the name, so they cannot reach a
+   * recreated topic (KIP-516).
    */
   public ByteString id() {
     return id;
@@ -88,7 +88,7 @@ public final class TopicView {
     return new UnknownTopicException(ErrorCode.UNKNOWN_PARTITION, name, message, Outcome.NOT_DONE);
   }
 
-  /** 0 = the broker did not say. */
+  /** Returns the record size limit, or 0 if the broker reported none. */
   public int maxRecordBytes() {
     return maxRecordBytes;
   }
@@ -97,7 +97,7 @@ public final class TopicView {
     return leaders.length;
   }
 
-  /** {@link #NO_LEADER} when unknown. */
+  /** Returns the leader's broker id, or {@link #NO_LEADER}. */
   public int leader(int partition) {
     return partition < leaders.length ? leaders[partition] : NO_LEADER;
   }

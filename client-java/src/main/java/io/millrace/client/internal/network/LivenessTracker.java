@@ -4,21 +4,20 @@ import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How long nothing came over a connection on which answers are owed. A request that nobody waits
- * for any more is still owed one: with short timeouts it takes several to tell that a machine is
- * gone.
+ * Detects a connection whose broker has stopped responding. A timed-out request still counts as
+ * awaiting a response, so that several short timeouts add up.
  *
- * <p>Threads: the event loop of its link; {@link #isSilentFor} any.
+ * <p>Used on the event loop, except that any thread may call {@link #isSilentFor}.
  */
 final class LivenessTracker {
 
-  /** A shorter silence says nothing about the machine behind it. */
+  /** A shorter silence is no evidence that the broker is down. */
   private static final long MIN_SILENCE_MILLIS = 1_000;
 
-  /** When the last bytes came, a whole frame or not. */
+  /** When bytes last arrived, including a partial frame. */
   private long lastReadNanos;
 
-  /** Since when an answer is owed and no whole one was read; NEVER = no answer is owed. */
+  /** When the wait for the next complete response began, or NEVER if none is expected. */
   private volatile long sinceNanos = Ticks.NEVER;
 
   void bytesRead() {
@@ -39,22 +38,18 @@ final class LivenessTracker {
     sinceNanos = Ticks.NEVER;
   }
 
-  /** Answers are owed and none came for so long. */
   boolean isSilentFor(long nanos) {
     long since = sinceNanos;
     return since != Ticks.NEVER && Ticks.now() - since > nanos;
   }
 
-  /**
-   * After a timeout: how much longer bytes may take until the connection counts as dead; 0 or less
-   * = they took too long.
-   */
+  /** Returns how much longer the connection may receive nothing before it is considered dead. */
   long remainingNanos(long timeoutMillis) {
     long limitMillis = Math.max(timeoutMillis, MIN_SILENCE_MILLIS);
     return lastReadNanos + TimeUnit.MILLISECONDS.toNanos(limitMillis) - Ticks.now();
   }
 
-  /** Whether a timeout means that there is nobody behind the connection any more. */
+  /** Returns true if a request that just timed out should also close the connection. */
   boolean isDead(long timeoutMillis) {
     boolean waitedLongEnough =
         timeoutMillis >= MIN_SILENCE_MILLIS

@@ -9,10 +9,8 @@ import io.netty.util.ReferenceCountUtil;
 import io.netty.util.concurrent.Future;
 
 /**
- * A request from the call of send to its answer.
- *
- * <p>Owns: the payload until it is handed to the channel. Threads: the event loop of its link.
- * Errors: what the answer's receiver throws is logged, and harms no other request.
+ * A request that has not completed yet. It owns the payload until that is written to the channel.
+ * Used on the event loop.
  */
 final class PendingRequest<R extends Message> {
 
@@ -27,7 +25,7 @@ final class PendingRequest<R extends Message> {
 
   Future<?> timeout;
 
-  /** Null until handed to the channel. */
+  /** Null until the request is written. */
   ChannelFuture write;
 
   PendingRequest(
@@ -52,9 +50,8 @@ final class PendingRequest<R extends Message> {
   }
 
   /**
-   * False when the broker cannot have the whole request: it was never handed to the channel, or the
-   * channel failed before the socket had taken its last byte. A frame that lacks bytes is never
-   * executed.
+   * Returns false if the request was never written or its write failed. A broker never executes a
+   * partial frame.
    */
   boolean maybeSent() {
     return write != null && !(write.isDone() && !write.isSuccess());
@@ -70,13 +67,13 @@ final class PendingRequest<R extends Message> {
     handler.onFailure(failure);
   }
 
-  /** With the outcome that follows from what was sent. */
+  /** Fails the request with an outcome that depends on whether it may have been sent. */
   void failConnection(BrokerAddress address, String reason) {
     fail(
         maybeSent()
             ? new MillraceException(
                 ErrorCode.DISCONNECTED,
-                "the connection to " + address + " ended before the answer: " + reason)
+                "the connection to " + address + " closed before the response: " + reason)
             : new MillraceException(ErrorCode.UNREACHABLE, address + ": " + reason));
   }
 

@@ -4,18 +4,16 @@ import io.millrace.common.MillraceException;
 import io.netty.buffer.ByteBuf;
 
 /**
- * What becomes of a request.
- *
- * <p>Threads: exactly one of the two is called, exactly once, on an event loop, or on the thread of
- * the sender when the client is closed. Must not block.
+ * Receives the result of one request. Exactly one method is called, on the event loop or, after the
+ * client has closed, on the sending thread. It must not block. Anything it throws is fatal.
  */
 public interface ResponseHandler<R> {
 
   /**
-   * @param payload belongs to the connection and is gone after the return
+   * @param payload valid only during this call
    */
   void onResponse(R response, ByteBuf payload);
 
-  /** {@code failure.outcome()} NOT_DONE: the broker certainly did not act on this request. */
+  /** The failure's outcome is NOT_DONE only if the broker certainly did not apply the request. */
   void onFailure(MillraceException failure);
 }

@@ -24,10 +24,8 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Opens TCP connections with the frame decoder in place.
- *
- * <p>Threads: host names are resolved on a thread of their own, which lives while it is needed:
- * look-ups block, and event loops must not.
+ * Opens TCP connections and installs the frame decoder. DNS lookups block, so they run on a
+ * short-lived thread instead of the event loop.
  */
 final class TcpConnector implements BrokerConnection.Connector {
 

@@ -24,15 +24,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What follows from the end of an attempt, and how batches end.
- *
- * <p>Threads: the sender's. Futures are completed by the callback thread.
+ * Decides whether a batch is acknowledged, retried or failed after each produce attempt. Runs on
+ * the sender thread; the futures complete on the callback thread.
  */
 final class BatchOutcomes {
 
   private static final Logger LOG = LoggerFactory.getLogger(BatchOutcomes.class);
 
-  /** So often a new leader or a gap is answered without a wait; then the back-off begins. */
+  /** Number of retries without backoff after a leader change or a sequence gap. */
   private static final int QUICK_RETRIES = 2;
 
   private final Sender sender;
@@ -91,7 +90,7 @@ final class BatchOutcomes {
     }
   }
 
-  /** True for any attempt, also one that was given up: stored is stored. */
+  /** Completes a batch. A success counts even if its attempt was abandoned earlier. */
   private void acknowledged(ProducerBatch batch, ProduceResult result) {
     if (batch.completed) {
       return;
@@ -152,8 +151,7 @@ final class BatchOutcomes {
   }
 
   /**
-   * The batch is under way to a broker that does not lead any more and does not answer. It is sent
-   * to the new leader; should the old one still answer that it is stored, that counts.
+   * Abandons an attempt to an unresponsive former leader, so that the batch goes to the new one.
    */
   void leaderMoved(ProducerBatch batch, int newLeader) {
     int oldLeader = batch.attempt.broker;
@@ -161,10 +159,10 @@ final class BatchOutcomes {
         batch,
         true,
         false,
-        "broker " + oldLeader + " did not answer; broker " + newLeader + " leads now");
+        "broker " + oldLeader + " did not respond; broker " + newLeader + " is now the leader");
   }
 
-  /** True when another leader is known now than before. */
+  /** Returns true if the hint changed the known leader. */
   private boolean applyLeaderHint(PartitionQueue queue, LeaderHint hint) {
     int before = sender.scheduler().leader(queue);
     metadata.leaderHint(queue.topic(), queue.topicId(), queue.partition(), hint);
@@ -175,7 +173,7 @@ final class BatchOutcomes {
     return after != before;
   }
 
-  /** Only a leader says so: looking for another one would not help. */
+  /** Only a leader returns these errors, so a metadata refresh would not help. */
   private static boolean isBackpressure(ErrorCode code) {
     return code == ErrorCode.THROTTLED
         || code == ErrorCode.DISK_FULL

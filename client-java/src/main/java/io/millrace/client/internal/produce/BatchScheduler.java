@@ -14,17 +14,15 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Goes round the lanes that have anything to send: what is due goes out, what is too old ends, what
- * a silent broker holds is taken elsewhere.
- *
- * <p>Threads: the sender's.
+ * Visits the non-empty partition queues in turn. It sends the batches that are due, expires old
+ * ones, and redirects those stuck at a former leader. Runs on the sender thread.
  */
 final class BatchScheduler {
 
-  /** An attempt without an answer for so long makes us ask who leads. */
+  /** An attempt without a response for this long triggers a metadata refresh. */
   private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
-  /** Delivery timeouts are looked at so often. */
+  /** Interval between checks of the delivery timeout. */
   private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
   private final ClientContext context;
@@ -40,7 +38,6 @@ final class BatchScheduler {
   private long nextExpiryNanos;
   private int firstQueue;
 
-  /** Somebody must find out who leads. */
   private boolean needsMetadata;
 
   BatchScheduler(
@@ -66,7 +63,7 @@ final class BatchScheduler {
     return active;
   }
 
-  /** Creation of the oldest undecided batch; NEVER when there is none. */
+  /** Returns the creation time of the oldest incomplete batch, or {@link Ticks#NEVER}. */
   long oldestNanos() {
     long oldest = Ticks.NEVER;
     for (PartitionQueue queue : active) {
@@ -75,7 +72,7 @@ final class BatchScheduler {
     return oldest;
   }
 
-  /** Whether the last round missed a leader. */
+  /** Returns true if the last pass found a partition with an unknown or suspected leader. */
   boolean needsMetadata() {
     return needsMetadata;
   }
@@ -101,7 +98,7 @@ final class BatchScheduler {
     return !throttledUntil.isEmpty() && throttledUntil.getOrDefault(broker, 0L) > now;
   }
 
-  /** Broker id, NO_LEADER when unknown. */
+  /** Returns the leader's broker id, or {@link TopicView#NO_LEADER}. */
   int leader(PartitionQueue queue) {
     TopicView topic = metadata.view().topic(queue.topic());
     return topic == null || !topic.id().equals(queue.topicId())
@@ -110,10 +107,10 @@ final class BatchScheduler {
   }
 
   /**
-   * One round.
+   * Sends every batch that is ready.
    *
-   * @param flushNanos batches begun until then do not wait for the linger time
-   * @return when the next is due
+   * @param flushNanos batches created up to this time do not linger
+   * @return the time of the next pass
    */
   long runOnce(long now, long flushNanos) {
     needsMetadata = false;
@@ -154,7 +151,7 @@ final class BatchScheduler {
     }
   }
 
-  /** A leader that is paused or cut off does not say NOT_LEADER: the metadata must. */
+  /** A paused or isolated leader never returns NOT_LEADER; only metadata reveals its successor. */
   private long redirectStalled(long now) {
     long next = Ticks.NEVER;
     for (int i = 0; i < active.size(); i++) {
@@ -180,7 +177,7 @@ final class BatchScheduler {
     return next;
   }
 
-  /** Adds the lane's next batch to a request; false when there is none now. */
+  /** Adds the queue's next batch to a request. Returns false if no batch is ready. */
   private boolean sendOne(PartitionQueue queue, long now, long flushNanos) {
     SequenceState state = queue.state;
     int leader = leader(queue);

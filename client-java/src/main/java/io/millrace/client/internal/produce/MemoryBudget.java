@@ -5,9 +5,8 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * The producer's memory: bytes that undecided records take.
- *
- * <p>Threads: any. Reserving is one compare-and-set and done a few times per batch, not per record.
+ * Limits the memory of a producer's unacknowledged records. Thread-safe. A reservation is one
+ * compare-and-set, and a batch needs only a few.
  */
 final class MemoryBudget {
 
@@ -33,7 +32,9 @@ final class MemoryBudget {
     return false;
   }
 
-  /** Also beyond the limit: for memory that is counted elsewhere and released there next. */
+  /**
+   * Reserves even beyond the limit, for bytes whose earlier reservation is about to be released.
+   */
   void reserve(long bytes) {
     used.addAndGet(bytes);
   }
@@ -55,13 +56,13 @@ final class MemoryBudget {
   }
 
   /**
-   * Waits until so many bytes look free, for at most {@code nanos}. Returns the time left, 0 or
-   * less when it is over; whoever comes back tries to reserve again.
+   * Waits up to {@code nanos} until the bytes are free, and returns the remaining time. The caller
+   * must still reserve them.
    */
   long awaitFree(long bytes, long nanos) throws InterruptedException {
     lock.lock();
     try {
-      // Announced before the look: a release after the look then sees the waiter and signals.
+      // Increment before checking, so that a concurrent release sees the waiter and signals.
       waiting++;
       long left = nanos;
       while (!closed && left > 0 && used.get() + bytes > limit) {
@@ -74,7 +75,7 @@ final class MemoryBudget {
     }
   }
 
-  /** Ends all waits. */
+  /** Wakes all waiting threads. */
   void close() {
     lock.lock();
     try {

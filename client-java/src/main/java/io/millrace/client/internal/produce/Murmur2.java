@@ -1,8 +1,8 @@
 package io.millrace.client.internal.produce;
 
 /**
- * The hash by which Kafka's default partitioner places keys (MurmurHash2, 32 bit, seed 0x9747b28c),
- * so that a key keeps its partition number when a topic moves between the two.
+ * The 32-bit MurmurHash2 with the seed of Kafka's default partitioner, so that a key maps to the
+ * same partition in both systems.
  */
 public final class Murmur2 {
 
@@ -34,19 +34,11 @@ public final class Murmur2 {
       h ^= k;
     }
     int tail = length & ~3;
-    switch (length & 3) {
-      case 3:
-        h ^= (data[tail + 2] & 0xff) << 16;
-      // fall through
-      case 2:
-        h ^= (data[tail + 1] & 0xff) << 8;
-      // fall through
-      case 1:
-        h ^= data[tail] & 0xff;
-        h *= M;
-        break;
-      default:
-        break;
+    if (tail < length) {
+      for (int i = tail; i < length; i++) {
+        h ^= (data[i] & 0xff) << (8 * (i - tail));
+      }
+      h *= M;
     }
     h ^= h >>> 13;
     h *= M;

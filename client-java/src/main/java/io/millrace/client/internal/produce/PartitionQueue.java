@@ -13,36 +13,32 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
 /**
- * The batches for one partition, from the first record to the receipt, and the producer's sequence
- * there. The rules of sending are in {@link SequenceState}.
- *
- * <p>Owns: the queue of batches that were never sent; the last may take more records.
- *
- * <p>Threads: the queue is guarded by this object's lock, held for an append or a look; {@link
- * #state} belongs to the sender thread.
+ * The unsent batches of one partition. Application threads append to the last batch and the sender
+ * removes the first, both under this object's lock. Sent batches move to {@link #state}, which only
+ * the sender thread uses.
  */
 final class PartitionQueue {
 
   enum AppendResult {
-    /** Into a batch that was there. */
+    /** Appended to the open batch. */
     DONE,
-    /** Into a new batch: the sender must know when it is due. */
+    /** Appended to a new batch, whose linger time the sender must schedule. */
     DONE_NEW_BATCH,
-    /** Into a new batch, behind one that is complete now. */
+    /** Appended to a new batch. The previous one is full and ready to send. */
     DONE_CLOSED_BATCH,
-    /** Nothing done: it would begin a batch, which was not wanted. */
+    /** Not appended, because the caller did not allow a new batch. */
     NEEDS_BATCH,
-    /** The same, and the batch before is complete now. */
+    /** Like NEEDS_BATCH, and the previous batch is full and ready to send. */
     NEEDS_BATCH_CLOSED_ONE,
     NO_MEMORY,
-    /** Nothing done: the topic is gone or the producer closed; look again. */
+    /** Not appended, because the topic was deleted or the producer closed. */
     RETIRED
   }
 
-  /** As time of sending: now. */
+  /** Stands for the current time, so that the clock is read only when a batch is created. */
   static final long NOW = -1;
 
-  /** A batch takes no records after so long, so that each has most of its delivery timeout. */
+  /** A batch closes at this age, so that its last record gets nearly the full delivery timeout. */
   private static final long MAX_OPEN_MILLIS = 1_000;
 
   private final String topic;
@@ -61,8 +57,7 @@ final class PartitionQueue {
   final SequenceState state = new SequenceState(this);
 
   /**
-   * @param onActive takes this lane when it gets its first batch, and again after each end of its
-   *     stay; called under this lane's lock
+   * @param onActive called under this queue's lock when an idle queue receives a batch
    */
   PartitionQueue(
       String topic,
@@ -95,14 +90,13 @@ final class PartitionQueue {
   }
 
   /**
-   * Any thread.
+   * Copies a record into the open batch or a new one.
    *
-   * @param recordBytes upper bound of what the record takes in a batch
-   * @param nowMillis when it was sent, wall clock
-   * @param sentNanos the same in {@link Ticks}, or NOW, which saves a look at the clock
-   * @param mayCreateBatch whether a new batch may begin here; see the sticky choice of {@link
-   *     TopicRoute}
-   * @param force take memory beyond the limit
+   * @param recordBytes an upper bound of the record's encoded size
+   * @param nowMillis the wall-clock time of the send
+   * @param sentNanos the time of the send in {@link Ticks}, or NOW
+   * @param mayCreateBatch false if the sticky partitioner should pick another partition instead
+   * @param force true to exceed the memory limit if necessary
    */
   synchronized AppendResult append(
       ProducerRecord<byte[], byte[]> record,
@@ -146,7 +140,7 @@ final class PartitionQueue {
     }
     batch.tryAppend(timestamp, record, future);
     if (!registered) {
-      // Before others can append to the batch: a flush must see what they put into it.
+      // Register before other threads can append, so that their flush finds this batch.
       onActive.accept(this);
       registered = true;
     }
@@ -154,7 +148,7 @@ final class PartitionQueue {
     return closedOne ? AppendResult.DONE_CLOSED_BATCH : AppendResult.DONE_NEW_BATCH;
   }
 
-  /** Sender: ends the stay if nothing is queued. */
+  /** Marks the queue as idle and returns true if it is empty. */
   synchronized boolean unregisterIfIdle() {
     if (!batches.isEmpty()) {
       return false;
@@ -164,9 +158,9 @@ final class PartitionQueue {
   }
 
   /**
-   * Sender: the next batch if it is time for it, removed from the queue.
+   * Removes and returns the first batch if it is full or has lingered long enough, otherwise null.
    *
-   * @param flushNanos batches begun until then do not wait for the linger time
+   * @param flushNanos batches created up to this time do not linger
    */
   synchronized ProducerBatch pollDue(long nowNanos, long flushNanos) {
     ProducerBatch head = batches.peekFirst();
@@ -181,19 +175,18 @@ final class PartitionQueue {
     return due ? batches.pollFirst() : null;
   }
 
-  /** Sender: when the first queued batch must be sent; {@link Ticks#NEVER} when there is none. */
+  /** Returns when the first batch stops lingering, or {@link Ticks#NEVER}. */
   synchronized long dueNanos() {
     ProducerBatch head = batches.peekFirst();
     return head == null ? Ticks.NEVER : head.createdNanos + lingerNanos();
   }
 
-  /** Sender: creation of the first queued batch; {@link Ticks#NEVER} when there is none. */
+  /** Returns the creation time of the first batch, or {@link Ticks#NEVER}. */
   synchronized long oldestNanos() {
     ProducerBatch head = batches.peekFirst();
     return head == null ? Ticks.NEVER : head.createdNanos;
   }
 
-  /** Sender: batches begun before that time, in order, removed. */
   synchronized List<ProducerBatch> pollCreatedBefore(long nanos) {
     List<ProducerBatch> old = List.of();
     while (!batches.isEmpty() && batches.peekFirst().createdNanos < nanos) {
@@ -205,7 +198,7 @@ final class PartitionQueue {
     return old;
   }
 
-  /** Sender: takes everything; no record is appended here afterwards. */
+  /** Removes and returns all batches, and rejects further appends. */
   synchronized List<ProducerBatch> retire() {
     retired = true;
     List<ProducerBatch> left = new ArrayList<>(batches);

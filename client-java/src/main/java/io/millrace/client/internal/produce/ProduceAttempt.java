@@ -6,7 +6,7 @@ import io.millrace.protocol.message.ProduceResponse;
 import io.netty.buffer.ByteBuf;
 import java.util.List;
 
-/** One PRODUCE request on its way. Its end is handed to the sender thread. */
+/** An in-flight produce request. Passes its result from the event loop to the sender thread. */
 final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
 
   final int broker;

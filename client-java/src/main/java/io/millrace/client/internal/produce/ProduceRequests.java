@@ -16,18 +16,16 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Puts batches for the same broker into one PRODUCE request. At most one batch per partition is in
- * a request, and a partition with failures has its own: a request is answered when its last batch
- * is, and healthy partitions shall not wait for it.
- *
- * <p>Threads: the sender's.
+ * Combines the batches for one broker into a produce request, with at most one batch per partition.
+ * A broker responds only when all batches are done, so a partition that is retrying gets its own
+ * request. Runs on the sender thread.
  */
 final class ProduceRequests {
 
-  /** More in one request would only delay the receipts of its first batches. */
+  /** A larger request would only delay the acknowledgement of its first batches. */
   private static final int MAX_REQUEST_BYTES = 2 << 20;
 
-  /** Room for frame and header in the broker's limit. */
+  /** The part of the broker's frame limit that is reserved for headers. */
   private static final int HEADER_RESERVE_BYTES = 64 << 10;
 
   private static final class OpenRequest {

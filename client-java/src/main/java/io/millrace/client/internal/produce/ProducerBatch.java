@@ -11,12 +11,11 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Records for one partition that are sent, stored and answered as one.
+ * Records for one partition that are sent and acknowledged together, with their futures and
+ * reserved memory.
  *
- * <p>Owns: the records' bytes, their futures, and the memory reserved for both.
- *
- * <p>Threads: filled under the lock of its lane while it is the last in the queue; afterwards it
- * belongs to the sender thread; its futures are completed on the callback thread.
+ * <p>A batch is filled under its queue's lock, then belongs to the sender thread, and finally
+ * completes on the callback thread.
  */
 final class ProducerBatch {
 
@@ -36,23 +35,23 @@ final class ProducerBatch {
   private long neededBytes;
   private long reservedBytes;
 
-  /** Closed for records: sent as soon as it is its turn. Guarded by the lane's lock. */
+  /** True once the batch accepts no more records. Guarded by the queue's lock. */
   boolean full;
 
   // Sender thread only.
   ByteBuffer built;
   int sequence;
 
-  /** Counts the batches of the lane in the order of their sequences, which start again some day. */
+  /** The batch's position in its partition. Unlike the sequence, it never wraps. */
   long index;
 
-  /** Null = not under way. */
+  /** The in-flight attempt, or null. */
   ProduceAttempt attempt;
 
-  /** Its futures are complete, or handed over to be. */
+  /** True once the result has been passed to the callback thread. */
   boolean completed;
 
-  /** An attempt ended without an answer: the batch may be stored, now or later. */
+  /** True once an attempt has ended with an unknown outcome. */
   boolean maybeStored;
 
   ProducerBatch(
@@ -73,9 +72,9 @@ final class ProducerBatch {
   }
 
   /**
-   * False when memory is used up; then nothing has changed.
+   * Reserves memory for a record. Returns false if the buffer is full.
    *
-   * @param force for records that were counted before they came here
+   * @param force true to exceed the limit, for a record that already holds a reservation
    */
   boolean reserve(long recordBytes, boolean force) {
     long missing = neededBytes + recordBytes + RECORD_OVERHEAD_BYTES - reservedBytes;
@@ -96,7 +95,7 @@ final class ProducerBatch {
     return true;
   }
 
-  /** False when there is no room in the batch. Memory was reserved before. */
+  /** Appends a record whose memory is reserved. Returns false if it does not fit. */
   boolean tryAppend(
       long timestampMillis,
       ProducerRecord<byte[], byte[]> record,
@@ -127,7 +126,7 @@ final class ProducerBatch {
     return attempt != null;
   }
 
-  /** Callback thread. Memory comes free when the callbacks have run. */
+  /** Completes the futures. Memory is released only after their callbacks have run. */
   void complete(long baseOffset, long term, FsyncPolicy fsync, boolean duplicate) {
     String topic = queue.topic();
     int partition = queue.partition();
@@ -139,7 +138,6 @@ final class ProducerBatch {
     budget.release(reservedBytes);
   }
 
-  /** Callback thread. */
   void fail(MillraceException failure) {
     futures.forEach(future -> future.completeExceptionally(failure));
     budget.release(reservedBytes);

@@ -11,10 +11,8 @@ import io.millrace.protocol.message.InitProducerIdRequest;
 import io.millrace.protocol.message.InitProducerIdResponse;
 
 /**
- * The producer's id, asked for when the first batch is there and again after it was fenced. An id
- * that gets lost on the way is never used: asking again is harmless.
- *
- * <p>Threads: the sender's.
+ * Requests a producer id before the first batch, and again after the id is fenced. Retrying is
+ * harmless, because the id in a lost response is never used. Runs on the sender thread.
  */
 final class ProducerIdSource {
 
@@ -36,12 +34,12 @@ final class ProducerIdSource {
     this.requestTimeoutMillis = requestTimeoutMillis;
   }
 
-  /** NO_PRODUCER_ID while there is none. */
+  /** Returns the id, or NO_PRODUCER_ID. */
   long get() {
     return id;
   }
 
-  /** Why there is none; empty when it is not known. */
+  /** Returns why the last request failed, or an empty string. */
   String failure() {
     return failure;
   }
@@ -52,7 +50,7 @@ final class ProducerIdSource {
     }
   }
 
-  /** Asks if there is none; returns when to come again. */
+  /** Returns the time at which to call again. */
   long requestIfMissing(long now) {
     if (id != SequenceState.NO_PRODUCER_ID || inFlight) {
       return Ticks.NEVER;

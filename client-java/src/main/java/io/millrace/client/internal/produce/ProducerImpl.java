@@ -22,13 +22,12 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /**
- * The producer: records go through {@link RecordAppender} into lanes, {@link Sender} sends them.
- *
- * <p>Owns: the sender thread and the memory budget. Threads: see {@link Producer}.
+ * Implements {@link Producer}. {@link RecordAppender} adds records to batches on the caller's
+ * thread, and the {@link Sender} thread sends them.
  */
 public final class ProducerImpl<K, V> implements Producer<K, V> {
 
-  /** What the sender may need to end after it was told to. */
+  /** How long close waits for the sender thread to exit. */
   private static final long STOP_MILLIS = 10_000;
 
   private static final int CODEC_PROBE_BYTES = 1024;
@@ -138,10 +137,10 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     }
   }
 
-  /** False when the time was over. */
+  /** Returns false on timeout. */
   private boolean awaitFlush(long millis) throws InterruptedException {
     CountDownLatch completed = sender.flush();
-    // A sender that ends meanwhile has decided everything, but may not see this request any more.
+    // Wait in slices: a sender that is exiting completes all records but may miss this request.
     long left = millis;
     while (!sender.isFinished() && left > 0) {
       long slice = Math.min(left, 100);

@@ -18,10 +18,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Takes a record from the application: checks it, chooses its partition, copies it into a batch.
- *
- * <p>Threads: any; the only locks are those of the record's partition, and of the topic while it is
- * not known.
+ * Validates a record, chooses its partition and copies it into a batch. Thread-safe. It locks only
+ * the partition's queue, or the topic's route while the topic's metadata is missing.
  */
 final class RecordAppender {
 
@@ -44,7 +42,7 @@ final class RecordAppender {
     this.sender = sender;
   }
 
-  /** Upper bound of the memory that the record takes while it is undecided. */
+  /** Returns an upper bound of the buffer memory that a record needs. */
   static long memoryBytes(ProducerRecord<byte[], byte[]> record) {
     return recordBytes(record) + ProducerBatch.RECORD_OVERHEAD_BYTES;
   }
@@ -55,9 +53,9 @@ final class RecordAppender {
   }
 
   /**
-   * Takes the record, or throws why not; then nothing is kept of it.
+   * Buffers a record. If this throws, the record is not retained.
    *
-   * @throws BufferFullException worth another try when memory has come free
+   * @throws BufferFullException if the caller may retry after memory has been released
    */
   void append(ProducerRecord<byte[], byte[]> record, CompletableFuture<RecordMetadata> future) {
     long recordBytes = check(record);
@@ -86,7 +84,7 @@ final class RecordAppender {
       if (done) {
         return;
       }
-      // The topic became known or went away, or the producer was closed: look again.
+      // The topic was resolved or deleted, or the producer closed, so start again.
       routes.computeIfPresent(record.topic(), (name, r) -> r.isRetired() ? null : r);
     }
   }
@@ -95,7 +93,7 @@ final class RecordAppender {
 
     for (int i = 0; i < record.headers().size(); i++) {
       if (record.headers().get(i) == null) {
-        throw new IllegalArgumentException("header " + i + " is null; leave it out");
+        throw new IllegalArgumentException("header " + i + " is null");
       }
     }
     Long timestamp = record.timestampMillis();
@@ -119,7 +117,7 @@ final class RecordAppender {
             topic,
             name -> {
               TopicRoute fresh = new TopicRoute(name, sender::isFinished, sender::register);
-              // Before others find it: a flush must see what they put into it.
+              // Register before other threads can use the route, so that their flush finds it.
               sender.register(fresh);
               return fresh;
             });
@@ -127,7 +125,7 @@ final class RecordAppender {
     return route;
   }
 
-  /** False: look again. */
+  /** Buffers a record until its topic is resolved. Returns false if the route has changed. */
   private boolean enqueue(
       TopicRoute route,
       ProducerRecord<byte[], byte[]> record,
@@ -144,7 +142,7 @@ final class RecordAppender {
     return false;
   }
 
-  /** Of a record that waited for its topic; the sender has the route's lock. */
+  /** Appends a record that was waiting for metadata. The sender holds the route's lock. */
   void appendWaiting(TopicRoute route, TopicRoute.Resolved resolved, TopicRoute.Waiting waiting) {
     ProducerRecord<byte[], byte[]> record = waiting.record();
     try {
@@ -164,7 +162,7 @@ final class RecordAppender {
     }
   }
 
-  /** False: the lane is gone, look again. */
+  /** Returns false if the partition's queue has been retired. */
   private boolean appendResolved(
       TopicRoute route,
       TopicRoute.Resolved resolved,

@@ -16,9 +16,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Topics that are not known yet, and topics that are gone.
- *
- * <p>Threads: the sender's.
+ * Resolves topic routes when their metadata arrives, and fails the records of nonexistent or
+ * deleted topics. Runs on the sender thread.
  */
 final class RouteResolver {
 
@@ -30,10 +29,10 @@ final class RouteResolver {
   private final RecordAppender appender;
   private final List<TopicRoute> unresolved = new ArrayList<>();
 
-  /** The view at the last look at all topics. */
+  /** The metadata used for the last check of all routes. */
   private ClusterView checkedView;
 
-  /** A topic has something to send that had not at the last look. */
+  /** True if a queue has become active since the last check. */
   private boolean checkActive;
 
   RouteResolver(
@@ -60,7 +59,7 @@ final class RouteResolver {
     return unresolved.isEmpty();
   }
 
-  /** Since when the oldest record waits for its topic; NEVER when none does. */
+  /** Returns when the oldest record began waiting for metadata, or {@link Ticks#NEVER}. */
   long oldestNanos() {
     long oldest = Ticks.NEVER;
     for (TopicRoute route : unresolved) {
@@ -110,12 +109,12 @@ final class RouteResolver {
     }
   }
 
-  /** Looks at topics with something to send even if the metadata has not changed. */
+  /** Forces a check of the active queues even if the metadata has not changed. */
   void checkAgain() {
     checkActive = true;
   }
 
-  /** Ends topics that were deleted. One made again under the same name is another one. */
+  /** Retires the routes of deleted topics, including topics recreated under the same name. */
   void retireDeleted(List<PartitionQueue> active) {
     ClusterView view = metadata.view();
     if (view == checkedView && !checkActive) {
@@ -124,7 +123,7 @@ final class RouteResolver {
     checkActive = false;
     if (view != checkedView) {
       checkedView = view;
-      // Also those that nothing is sent to any more, or they would be kept for ever.
+      // Include idle routes, which would otherwise leak.
       for (TopicRoute route : routes.values()) {
         if (route.resolved() != null && view.topic(route.topic()) == null) {
           fail(route, "topic '" + route.topic() + "' was deleted");

@@ -17,21 +17,17 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * The thread that sends a producer's batches: it closes them, gives them sequences, groups them by
- * leader and decides what follows from every answer.
+ * A producer's background thread. It assigns sequences, compresses batches, groups them by leader
+ * and handles the responses.
  *
- * <p>Owns: the state of all lanes with anything to send, the producer id. Being one thread, it
- * needs no lock for them; answers and metadata changes reach it as events.
- *
- * <p>Threads: post, wake, register, flush, stop from any; everything else on the sender's own. It
- * never blocks but for the wait until the next event or time; compression runs here, not on an
- * event loop.
+ * <p>The thread owns all sequence state, so that state needs no locks. Other threads communicate
+ * with it through queues and wake it up. It blocks only to wait for the next event or timer.
  */
 final class Sender implements Runnable {
 
   private static final long MAX_SLEEP_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  /** While a topic or leader is missing, metadata is asked for so often. */
+  /** Interval between metadata refreshes while a topic or leader is missing. */
   private static final long METADATA_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
   private final ClientContext context;
@@ -52,7 +48,7 @@ final class Sender implements Runnable {
   private final AtomicBoolean woken = new AtomicBoolean();
   private volatile long sleepsUntilNanos = Ticks.NEVER;
 
-  /** From now on nothing new is taken; set before the last sweep, see {@link #finish}. */
+  /** Set before {@link #finish} fails the remaining records, so that no new record slips in. */
   private volatile boolean finished;
 
   // Sender thread only.
@@ -61,7 +57,7 @@ final class Sender implements Runnable {
   private long nextMetadataNanos;
   private boolean stop;
 
-  /** Somebody waits until everything begun before a time is decided. */
+  /** A flush that waits for all records sent up to a point in time. */
   private record FlushTicket(long untilNanos, CountDownLatch completed) {}
 
   Sender(
@@ -123,7 +119,7 @@ final class Sender implements Runnable {
     return batch.createdNanos + deliveryTimeoutNanos - now;
   }
 
-  // ------------------------------------------------------------------------------ any thread
+  // Called from any thread.
 
   void post(Runnable event) {
     events.add(event);
@@ -136,18 +132,18 @@ final class Sender implements Runnable {
     }
   }
 
-  /** A lane has its first batch; {@link #batchDue} follows. */
+  /** Adds a queue that has become active. The caller then calls {@link #batchDue}. */
   void register(PartitionQueue queue) {
     newQueues.add(queue);
   }
 
-  /** A route is about to be found by those who send; it is looked at again and again. */
+  /** Adds a route that needs to be resolved. */
   void register(TopicRoute route) {
     newRoutes.add(route);
     wake();
   }
 
-  /** A batch is due at that time; wakes the sender only if it would sleep longer. */
+  /** Wakes the sender if it would sleep past the given time. */
   void batchDue(long dueNanos) {
     if (dueNanos < sleepsUntilNanos) {
       wake();
@@ -165,7 +161,7 @@ final class Sender implements Runnable {
     return completed;
   }
 
-  /** Fails what is left and ends the thread. */
+  /** Asks the thread to fail the remaining records and exit. */
   void stop() {
     post(() -> stop = true);
   }
@@ -175,7 +171,7 @@ final class Sender implements Runnable {
     return !thread.isAlive();
   }
 
-  // ------------------------------------------------------------------------------ sender thread
+  // Called only from the sender thread.
 
   @Override
   public void run() {
@@ -197,8 +193,8 @@ final class Sender implements Runnable {
   }
 
   /**
-   * What happens after the last look at the queues wakes the thread: callers wake it while it says
-   * that it sleeps for ever, which it does until this point.
+   * Parks the thread. No wakeup is lost: {@code sleepsUntilNanos} is NEVER during a step, so every
+   * batch created in the meantime sets {@code woken}.
    */
   private void sleep(long untilNanos) {
     long until = Math.min(untilNanos, Ticks.now() + MAX_SLEEP_NANOS);
@@ -212,7 +208,7 @@ final class Sender implements Runnable {
     }
   }
 
-  /** Everything that can be done now; returns when there is more. */
+  /** Does all work that is due and returns the time of the next step. */
   private long step() {
     runEvents();
     for (TopicRoute route = newRoutes.poll(); route != null; route = newRoutes.poll()) {

@@ -6,59 +6,41 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Sequences and attempts of one partition's batches: what may be sent next, and what follows from
- * an answer.
+ * The idempotent producer's state machine for one partition (KIP-98). It assigns sequence numbers
+ * and decides which batch may be sent next. It does no I/O and belongs to the sender thread.
  *
- * <p>A batch gets its sequence when it is sent first and keeps it, with its producer id, through
- * all attempts: a copy of an earlier attempt that is still on its way somewhere (a paused broker, a
- * socket buffer, a deposed leader) is then the same batch for every broker, and is either stored as
- * it or recognised as a duplicate. Sequences are never given to other records, also not those of a
- * batch that was refused for good.
+ * <p><b>Sequences.</b> A batch gets its producer id and sequence when it is first sent, and keeps
+ * them across retries. A delayed copy of an earlier attempt is therefore either stored or
+ * recognized as a duplicate. Sequences are never reused, even after a rejection.
  *
- * <p><b>Order.</b> After an attempt fails nothing is sent until all attempts under way are decided;
- * then the undecided batches are sent again in sequence order: the first alone, until it is stored,
- * the others behind it. A broker takes only the next sequence, so what it refused with a gap before
- * it cannot have been stored around the gap.
+ * <p><b>Ordering.</b> After a failed attempt, nothing is sent until all in-flight attempts have
+ * ended. The oldest unacknowledged batch is then resent alone, and the others follow once it is
+ * stored. The broker accepts only the next sequence, so no batch can overtake another.
  *
- * <p><b>A batch that ends for good without being stored</b> (refused, or its time is over) leaves a
- * gap. The batch after it carries <em>resume</em>, which lets the broker skip sequences, and it is
- * sent alone: nothing older is undecided, and everything younger follows when it is stored.
- *
- * <p><b>A batch that ends with its outcome unknown</b> may have been stored, may be on its way, or
- * be lost. Why the later batches are neither lost, doubled nor reordered by going on with
- * <em>resume</em> under the same producer id and epoch:
+ * <p><b>Gaps.</b> A batch that fails permanently leaves a gap in the sequence. The next batch is
+ * sent alone with the <em>resume</em> flag, which lets the broker skip forward. This is safe even
+ * if the failed batch's outcome is unknown:
  *
  * <ul>
- *   <li>It is stored or proposed at the leader: the later batch has the next sequence there and
- *       follows it.
- *   <li>It is not: the later batch is accepted with a gap. A copy that arrives afterwards is below
- *       the partition's last sequence and not among its last five batches: the broker refuses it
- *       (SEQUENCE_BELOW_WINDOW), also when it carries resume itself. So the unknown batch is stored
- *       before every later one, once, or never.
- *   <li>A deposed leader may accept a copy, but cannot commit it once the new leader has committed
- *       the later batch; and a new leader has applied every entry of its log before it accepts.
- *   <li>The later batches may themselves have been sent behind the unknown one. That is why a new
- *       epoch is not the answer: they would have to get new sequences, and a copy under the old
- *       ones could be stored beside them. With the old ones they are duplicates of themselves.
+ *   <li>If the leader has the failed batch, the next one simply follows it.
+ *   <li>If not, the next batch is accepted across the gap, and a late copy of the failed one is
+ *       rejected with SEQUENCE_BELOW_WINDOW. It is stored before all later batches, or never.
+ *   <li>A deposed leader may accept a copy but cannot commit it. A new leader applies its whole log
+ *       before accepting writes.
  * </ul>
  *
- * <p>What it rests on: the broker remembers a producer for longer than the delivery timeout, and
- * resume never takes a sequence at or below the last one it knows.
+ * <p>Bumping the producer epoch instead (KIP-360) would renumber the later batches, whose earlier
+ * attempts could then be stored as duplicates. Resuming requires that the broker remembers a
+ * producer for longer than the delivery timeout.
  *
- * <p><b>The window</b> of batches in flight is counted from the oldest undecided one, not by how
- * many are undecided: answers may overtake each other, and a batch whose answer is missing while
- * five later ones are stored would no longer be among the five that brokers recognise.
- *
- * <p>A producer id that a broker calls fenced is given up: batches that were sent under it end, the
- * others go on under a new id from sequence 0.
- *
- * <p>Threads: the sender's only. Pure: time comes in as an argument.
+ * <p><b>Fencing.</b> If the broker fences the producer id, batches already sent under it fail. The
+ * others continue under a new id from sequence 0.
  */
 final class SequenceState {
 
   static final long NO_PRODUCER_ID = -1;
 
-  /** Brokers count sequences from 0 to this, then from 0 again. */
+  /** Sequence numbers wrap to 0 after this value. */
   private static final int SEQUENCE_MASK = Integer.MAX_VALUE;
 
   private static final short EPOCH = 0;
@@ -67,7 +49,7 @@ final class SequenceState {
 
   private final PartitionQueue queue;
 
-  /** Sent at least once and undecided, in sequence order. */
+  /** Batches that were sent and have not yet succeeded or failed, in sequence order. */
   private final ArrayDeque<ProducerBatch> unresolved = new ArrayDeque<>();
 
   private long producerId = NO_PRODUCER_ID;
@@ -76,8 +58,8 @@ final class SequenceState {
   private boolean draining;
 
   /**
-   * Batches from this place on need resume, NO_GAP = none: the one before it is not stored. Of
-   * several gaps it is the first; when a batch is stored behind it, the broker tells of the next.
+   * Index of the first batch after the first known gap, or NO_GAP. The broker reports any later gap
+   * once this one has been crossed.
    */
   private long gapBefore = NO_GAP;
 
@@ -86,7 +68,7 @@ final class SequenceState {
   private int failures;
   private long notBeforeNanos;
 
-  /** The leader was where the last failure came from, and may not be it any more; 0 = no doubt. */
+  /** The broker that failed the last attempt and may no longer be the leader, or 0. */
   private int suspectedLeader;
 
   private String lastFailure = "";
@@ -95,20 +77,20 @@ final class SequenceState {
     this.queue = queue;
   }
 
-  /** False while attempts under way, or a wait, stand before anything that could be sent. */
+  /** Returns false during a backoff, and while attempts are draining after a failure. */
   private boolean maySend(long nowNanos) {
     return nowNanos >= notBeforeNanos && !((draining || failures > 0) && inFlight > 0);
   }
 
-  /** When the wait after a failure ends. */
+  /** Returns when the backoff ends. */
   long notBeforeNanos() {
     return notBeforeNanos;
   }
 
   /**
-   * The batch to send now, or null. Its attempt must be set by {@link #sent}.
+   * Returns the batch to send now, or null. The caller must then call {@link #sent}.
    *
-   * @param currentProducerId of the producer, for lanes that begin; NO_PRODUCER_ID = not known yet
+   * @param currentProducerId used if this partition has no id yet; may be NO_PRODUCER_ID
    */
   ProducerBatch next(long nowNanos, long flushNanos, int maxInFlight, long currentProducerId) {
     if (!maySend(nowNanos)) {
@@ -153,20 +135,19 @@ final class SequenceState {
   }
 
   /**
-   * The broker remembers the last batches by count: the oldest undecided one must stay among them,
-   * also when later ones are decided before it.
+   * Measures the window from the oldest unacknowledged batch. Responses can arrive out of order,
+   * and that batch must stay among the last five, which the broker checks for duplicates.
    */
   private boolean windowFull(int maxInFlight) {
     ProducerBatch oldest = unresolved.peekFirst();
     return oldest != null && nextIndex - oldest.index >= maxInFlight;
   }
 
-  /** Whether this batch must carry resume. */
+  /** Returns true if the batch needs the resume flag. */
   boolean resumes(ProducerBatch batch) {
     return batch.index >= gapBefore;
   }
 
-  /** A lane with failures sends apart from the others, whose answers would wait for it. */
   boolean isRetrying() {
     return failures > 0;
   }
@@ -176,7 +157,6 @@ final class SequenceState {
     inFlight++;
   }
 
-  /** The attempt is over, in whatever way; one of the methods below says how. */
   private void endAttempt(ProducerBatch batch) {
     if (batch.attempt != null) {
       batch.attempt = null;
@@ -197,9 +177,9 @@ final class SequenceState {
   }
 
   /**
-   * The batch is to be sent again.
+   * Records a failed attempt that will be retried.
    *
-   * @param gap the broker misses what is before it, or does not know the producer
+   * @param gap true if the broker lacks the preceding batch or does not know the producer
    */
   void failed(ProducerBatch batch, boolean maybeStored, boolean gap, String reason) {
     endAttempt(batch);
@@ -214,17 +194,15 @@ final class SequenceState {
     }
   }
 
-  /** The last failure may mean that this broker does not lead. */
   void suspectLeader(int broker) {
     suspectedLeader = broker;
   }
 
-  /** Whether another leader is looked for. */
   boolean suspectsLeader() {
     return suspectedLeader != 0;
   }
 
-  /** The wait after a failure was for that leader, not for a new one. */
+  /** Ends the backoff if a suspected leader has been replaced. */
   void updateLeader(int broker) {
     if (suspectedLeader != 0 && broker != suspectedLeader) {
       suspectedLeader = 0;
@@ -232,12 +210,11 @@ final class SequenceState {
     }
   }
 
-  /** Why nothing can be sent now. */
+  /** Records why nothing can be sent, for the delivery timeout message. */
   void blocked(String reason) {
     lastFailure = reason;
   }
 
-  /** Nothing is sent before this time. */
   void waitUntil(long nanos) {
     notBeforeNanos = Math.max(notBeforeNanos, nanos);
   }
@@ -250,14 +227,14 @@ final class SequenceState {
     return lastFailure;
   }
 
-  /** The batch ends without being stored, as far as is known: it leaves a gap. */
+  /** Removes a batch that will not be retried, leaving a gap in the sequence. */
   void failedPermanently(ProducerBatch batch, String reason) {
     endAttempt(batch);
     unresolved.remove(batch);
     draining = true;
     gapBefore = Math.min(gapBefore, batch.index + 1);
     if (lastFailure.isEmpty()) {
-      // What an attempt met says more than that its batch ended, whose text repeats it.
+      // An attempt's error is the root cause, so a timeout message must not replace it.
       lastFailure = reason;
     }
   }
@@ -278,13 +255,13 @@ final class SequenceState {
     return unresolved.isEmpty();
   }
 
-  /** Creation of the oldest undecided batch that was sent, NEVER when there is none. */
+  /** Returns the creation time of the oldest unresolved batch, or {@link Ticks#NEVER}. */
   long oldestNanos() {
     ProducerBatch oldest = unresolved.peekFirst();
     return oldest == null ? Ticks.NEVER : oldest.createdNanos;
   }
 
-  /** The same of those that are not under way. */
+  /** Like {@link #oldestNanos}, but only for batches waiting for a retry. */
   long oldestWaitingNanos() {
     for (ProducerBatch batch : unresolved) {
       if (!batch.inFlight()) {
@@ -294,7 +271,9 @@ final class SequenceState {
     return Ticks.NEVER;
   }
 
-  /** Under way to another broker than this since before that time; NO_LEADER: to any. */
+  /**
+   * Returns the batches in flight to a broker other than the leader since before the given time.
+   */
   List<ProducerBatch> inFlightElsewhere(int leader, long sentBeforeNanos) {
     List<ProducerBatch> elsewhere = List.of();
     for (ProducerBatch batch : unresolved) {
@@ -309,7 +288,7 @@ final class SequenceState {
     return elsewhere;
   }
 
-  /** When the oldest attempt under way was sent, NEVER when there is none. */
+  /** Returns when the oldest in-flight attempt was sent, or {@link Ticks#NEVER}. */
   long oldestAttemptNanos() {
     long oldest = Ticks.NEVER;
     for (ProducerBatch batch : unresolved) {
@@ -320,7 +299,7 @@ final class SequenceState {
     return oldest;
   }
 
-  /** Batches begun before that time and not under way. */
+  /** Returns the batches that are waiting for a retry and were created before the given time. */
   List<ProducerBatch> waitingSinceBefore(long nanos) {
     List<ProducerBatch> old = List.of();
     for (ProducerBatch batch : unresolved) {
@@ -334,7 +313,7 @@ final class SequenceState {
     return old;
   }
 
-  /** Everything undecided, removed. */
+  /** Removes and returns all unresolved batches. */
   List<ProducerBatch> takeAll() {
     List<ProducerBatch> all = new ArrayList<>(unresolved);
     unresolved.clear();

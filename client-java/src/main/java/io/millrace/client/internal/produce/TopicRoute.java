@@ -17,20 +17,18 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Where the records of one topic go. Until the topic is known they wait here, in order.
- *
- * <p>Threads: any; the waiting records are guarded by this object's lock, which is not taken any
- * more once the topic is known.
+ * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
+ * order, guarded by this object's lock.
  */
 final class TopicRoute {
 
-  /** Never lowers a batch below what a header and a few records need. */
+  /** A batch must hold at least a header and a few records. */
   private static final int MIN_BATCH_BYTES = 256;
 
-  /** The topic as it was when it became known. */
+  /** The topic's metadata at the time it was resolved, and a queue for each partition. */
   record Resolved(TopicView view, PartitionQueue[] queues) {
 
-    /** Largest batch, header included, that a single record may make; 0 = not limited. */
+    /** Returns the size limit of a batch with a single record, or 0 if there is none. */
     long maxRecordBatchBytes() {
       return view.maxRecordBytes() == 0
           ? 0
@@ -56,8 +54,8 @@ final class TopicRoute {
   private volatile int sticky = -1;
 
   /**
-   * @param finished true once the sender makes its last sweep over all routes
-   * @param onActive takes lanes that have something to send
+   * @param finished true once the sender has started to exit
+   * @param onActive called when an idle partition queue receives a batch
    */
   TopicRoute(String topic, BooleanSupplier finished, Consumer<PartitionQueue> onActive) {
     this.topic = topic;
@@ -69,12 +67,12 @@ final class TopicRoute {
     return topic;
   }
 
-  /** Its topic was deleted, or the producer closed; another route must be made. */
+  /** Returns true after the topic was deleted or the producer closed. */
   boolean isRetired() {
     return retired;
   }
 
-  /** Null while the topic is not known. */
+  /** Returns null until the topic's metadata has arrived. */
   Resolved resolved() {
     return resolved;
   }
@@ -86,9 +84,9 @@ final class TopicRoute {
     return queues;
   }
 
-  /** Any thread. The memory is reserved already. */
+  /** Adds a record whose memory is reserved. Returns false if the route is resolved or retired. */
   synchronized boolean enqueue(Waiting record) {
-    // Asked under the lock: a route that the sweep did not see was made before it began.
+    // Checked under the lock, so an exiting sender either sees the record or causes its rejection.
     if (retired || resolved != null || finished.getAsBoolean()) {
       return false;
     }
@@ -97,9 +95,8 @@ final class TopicRoute {
   }
 
   /**
-   * Sender: the topic is known. Waiting records are appended before any other sees the lanes.
-   *
-   * @param append puts one record into its lane
+   * Creates the partition queues. Waiting records are appended before other threads can see the
+   * queues, which preserves their order.
    */
   synchronized void resolve(
       TopicView view,
@@ -123,7 +120,7 @@ final class TopicRoute {
     resolved = resolving;
   }
 
-  /** Sender: records that wait since before that time, removed, in order. */
+  /** Removes and returns the records that began waiting before the given time. */
   synchronized List<Waiting> waitingSinceBefore(long nanos) {
     List<Waiting> old = new ArrayList<>();
     while (!waiting.isEmpty() && waiting.peekFirst().sinceNanos() < nanos) {
@@ -132,19 +129,18 @@ final class TopicRoute {
     return old;
   }
 
-  /** Sender: since when the oldest record waits, NEVER when none does. */
+  /** Returns when the oldest record began waiting, or {@link Ticks#NEVER}. */
   synchronized long oldestNanos() {
     Waiting oldest = waiting.peekFirst();
     return oldest == null ? Ticks.NEVER : oldest.sinceNanos();
   }
 
-  /** Sender: ends the route if nothing waits here; whoever comes next makes another. */
   synchronized boolean retireIfEmpty() {
     retired |= waiting.isEmpty();
     return retired;
   }
 
-  /** Sender: takes what waits; the route is not used afterwards. */
+  /** Removes and returns the waiting records, and rejects new ones. */
   synchronized List<Waiting> retire() {
     retired = true;
     List<Waiting> left = new ArrayList<>(waiting);
@@ -152,16 +148,16 @@ final class TopicRoute {
     return left;
   }
 
-  /** The partition of records without a key, until the batch there is full. */
+  /** Returns the current partition for records without a key (KIP-480). */
   int sticky(TopicView now) {
     int current = sticky;
     return current >= 0 ? current : nextSticky(current, now);
   }
 
   /**
-   * Moves on to another partition, one with a leader if there is one.
+   * Switches to another partition, preferably one with a leader.
    *
-   * @param from the caller's last choice: of many callers only the first moves
+   * @param from the partition that the caller used; only the first of several callers switches
    */
   synchronized int nextSticky(int from, TopicView now) {
     if (sticky != from) {

@@ -1,9 +1,12 @@
 package io.millrace.client.internal.util;
 
-/** Monotonic time in nanoseconds, never negative, so that plain comparison is right. */
+/**
+ * A monotonic nanosecond clock. Unlike {@link System#nanoTime}, its values can be compared
+ * directly.
+ */
 public final class Ticks {
 
-  /** Later than any time: never. */
+  /** Later than any real time. */
   public static final long NEVER = Long.MAX_VALUE;
 
   private static final long ORIGIN = System.nanoTime();

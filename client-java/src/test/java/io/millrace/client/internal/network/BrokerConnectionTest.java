@@ -26,7 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A connection without a socket, whose timers run when the test says so. */
+/** Tests a connection over an embedded channel with manually driven timers. */
 @Timeout(30)
 class BrokerConnectionTest {
 
@@ -46,7 +46,7 @@ class BrokerConnectionTest {
           new FatalErrorHandler(error -> this.outcomes.add("fatal " + error)),
           () -> {});
 
-  /** What became of the requests, in this order. */
+  /** Request results in completion order. */
   private final List<String> outcomes = new ArrayList<>();
 
   private int correlation;
@@ -98,7 +98,7 @@ class BrokerConnectionTest {
         new ResponseHandler<>() {
           @Override
           public void onResponse(R response, ByteBuf payload) {
-            outcomes.add(name + " answered");
+            outcomes.add(name + " succeeded");
           }
 
           @Override
@@ -117,7 +117,7 @@ class BrokerConnectionTest {
   }
 
   @Test
-  void aLargeAnswerOverASlowLinkIsWaitedForAndOnlyWhatBringsRecords() {
+  void onlyFetchesOutliveTimeoutOnSlowNetwork() {
     ByteBuf first = large(fetch("first", 60_000));
     ByteBuf second = large(fetch("second", 60_000));
     send(Api.METADATA, MetadataRequest.getDefaultInstance(), "other", 60_000);
@@ -130,12 +130,12 @@ class BrokerConnectionTest {
     }
     assertThat(outcomes).containsExactly("other " + ErrorCode.REQUEST_TIMEOUT);
     channel.writeInbound(first, second);
-    assertThat(outcomes).endsWith("first answered", "second answered");
+    assertThat(outcomes).endsWith("first succeeded", "second succeeded");
     assertThat(channel.isOpen()).isTrue();
   }
 
   @Test
-  void aConnectionThatFallsSilentWithinAnAnswerIsClosed() {
+  void closesWhenResponseStalls() {
     ByteBuf response = large(fetch("one", 1_000));
     channel.writeInbound(response.readRetainedSlice(PART_BYTES));
     response.release();
@@ -148,9 +148,9 @@ class BrokerConnectionTest {
     assertThat(outcomes).containsExactly("one " + ErrorCode.REQUEST_TIMEOUT);
   }
 
-  /** With timeouts below a second each is too short to say it alone. */
+  /** A single timeout of less than a second does not close the connection. */
   @Test
-  void aConnectionOnWhichSeveralShortRequestsFindNoAnswerIsClosed() {
+  void closesAfterRepeatedShortTimeouts() {
     List<Integer> sent = new ArrayList<>();
     await()
         .until(

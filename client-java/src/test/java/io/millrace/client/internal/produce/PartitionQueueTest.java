@@ -36,9 +36,9 @@ class PartitionQueueTest {
         false);
   }
 
-  /** Whoever appends to a batch may flush at once, also before the thread that began it goes on. */
+  /** A second thread may append and flush before the thread that created the batch continues. */
   @Test
-  void theSenderHasALaneAsSoonAsItHasABatch() {
+  void registersWithSenderOnFirstBatch() {
     append();
     assertThat(registered).containsExactly(queue);
     append();

@@ -19,11 +19,11 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The sender with brokers, and with a look at what it keeps. */
+/** Tests the sender's internal state against fake brokers. */
 @Timeout(30)
 class SenderTest {
 
-  /** Lets a test do something as soon as a route can be found. */
+  /** Runs a hook as soon as a route becomes visible. */
   private static final class Routes extends ConcurrentHashMap<String, TopicRoute> {
     private static final long serialVersionUID = 1;
     private transient Runnable onNew = () -> {};
@@ -80,7 +80,7 @@ class SenderTest {
 
   /** A second thread finds the new topic's route, sends there and flushes. */
   @Test
-  void aFlushWaitsForRecordsInARouteThatAnotherThreadIsAboutToMake() {
+  void flushWaitsForRouteCreatedByAnotherThread() {
     cluster.createTopic("t", 1);
     CompletableFuture<Void> second = new CompletableFuture<>();
     routes.onNew =
@@ -106,9 +106,9 @@ class SenderTest {
     }
   }
 
-  /** A service that makes a topic for each job must not keep them all. */
+  /** A service that creates a topic per job must not leak routes. */
   @Test
-  void nothingIsKeptOfDeletedTopics() {
+  void dropsRoutesOfDeletedTopics() {
     for (int i = 0; i < 3; i++) {
       cluster.createTopic("job-" + i, 1);
       get(send("job-" + i));

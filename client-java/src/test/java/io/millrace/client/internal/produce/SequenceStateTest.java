@@ -28,7 +28,7 @@ class SequenceStateTest {
           new MemoryBudget(Long.MAX_VALUE),
           queue -> {});
 
-  /** Each record makes a batch of its own. */
+  /** Each record fills one batch. */
   private void append(int records) {
     for (int i = 0; i < records; i++) {
       queue.append(
@@ -59,12 +59,12 @@ class SequenceStateTest {
   }
 
   @Test
-  void theOldestUndecidedBatchStaysAmongTheLastThatABrokerRemembers() {
+  void windowStartsAtOldestUnacknowledgedBatch() {
     append(20);
     List<ProducerBatch> sent = sendAll();
     assertThat(sent).hasSize(WINDOW);
 
-    // Later ones are decided before it: no more may follow, or it could never be repeated.
+    // Another batch would push the first one out of the broker's deduplication window.
     sent.subList(1, WINDOW).forEach(queue.state::acknowledged);
     assertThat(sendAll()).isEmpty();
 
@@ -72,9 +72,8 @@ class SequenceStateTest {
     assertThat(sendAll()).hasSize(WINDOW);
   }
 
-  /** Every second batch is refused for good: each of the others stands behind a gap of its own. */
   @Test
-  void aBatchBetweenTwoGapsIsSentWithResumeAndSoIsTheOneBehindThem() {
+  void resumesAfterEachOfSeveralGaps() {
     append(4);
     List<ProducerBatch> sent = sendAll();
     queue.state.failedPermanently(sent.get(0), "refused");
@@ -92,9 +91,9 @@ class SequenceStateTest {
     assertThat(queue.state.resumes(sent.get(3))).isTrue();
   }
 
-  /** The broker has forgotten the producer, and a later batch was refused for good meanwhile. */
+  /** The broker has forgotten the producer and has permanently rejected a later batch. */
   @Test
-  void aGapBeforeTheFirstBatchCountsAlsoWhenThereIsALaterOne() {
+  void earliestGapTakesPrecedence() {
     append(3);
     List<ProducerBatch> sent = sendAll();
     queue.state.failedPermanently(sent.get(1), "refused");
@@ -106,7 +105,7 @@ class SequenceStateTest {
   }
 
   @Test
-  void endedBatchesDoNotHideWhatTheLastAttemptMet() {
+  void timeoutDoesNotHideLastError() {
     append(2);
     List<ProducerBatch> sent = sendAll();
     sent.forEach(batch -> queue.state.failed(batch, true, false, "connection refused"));

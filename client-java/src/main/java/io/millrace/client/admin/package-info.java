@@ -1,0 +1,5 @@
+/**
+ * Managing topics, offsets and consumer groups. Start with {@link io.millrace.client.admin.Admin}
+ * and {@link io.millrace.client.admin.GroupAdmin}; the other types are their arguments and results.
+ */
+package io.millrace.client.admin;

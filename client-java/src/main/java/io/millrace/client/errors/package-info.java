@@ -1,0 +1,10 @@
+/**
+ * Exceptions that an application may want to distinguish.
+ *
+ * <p>A failed operation throws a {@link io.millrace.common.MillraceException}, whose outcome says
+ * whether it may have taken effect. Misuse throws {@link IllegalArgumentException} or {@link
+ * IllegalStateException}. A record handler throws {@code RetryableFailureException} or {@code
+ * PermanentFailureException} to classify its own failures. Background errors go to an {@link
+ * io.millrace.client.errors.ErrorListener}.
+ */
+package io.millrace.client.errors;

@@ -1,0 +1,145 @@
+package io.millrace.client;
+
+import static io.millrace.client.Records.failure;
+import static io.millrace.client.Records.get;
+import static io.millrace.client.Records.to;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.errors.RequestFailedException;
+import io.millrace.client.fake.FakeCluster;
+import io.millrace.client.fake.Fault;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.DeleteRecordsRequest;
+import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupEraseRequest;
+import io.millrace.protocol.message.MetadataRequest;
+import java.time.Duration;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** The retry policy of the request driver, observed through its callers. */
+@Timeout(30)
+class RequestRetryTest {
+
+  private static final TopicPartition T0 = new TopicPartition("t", 0);
+
+  private final FakeCluster cluster = new FakeCluster(3);
+  private final MillraceClient client =
+      MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+  private final Admin admin = client.admin();
+
+  @BeforeEach
+  void createTopic() {
+    cluster.createTopic("t", 6);
+  }
+
+  @AfterEach
+  void stop() {
+    client.close(Duration.ZERO);
+    cluster.close();
+  }
+
+  /** Injects the faults into successive requests of one kind. The last one repeats. */
+  private void inject(ApiKind target, Fault... faults) {
+    cluster.script(
+        (broker, kind, request) ->
+            kind == target
+                ? faults[Math.min(cluster.seen(kind).size(), faults.length) - 1]
+                : Fault.NONE);
+  }
+
+  @Test
+  void triesEachBrokerInTurn() {
+    Fault notReady = Fault.reject(ErrorCode.NOT_READY);
+    inject(ApiKind.CREATE_TOPIC, notReady, notReady, Fault.NONE);
+    get(admin.createTopic(TopicSpec.of("orders", 1, 1)));
+    assertThat(cluster.seen(ApiKind.CREATE_TOPIC))
+        .extracting(FakeCluster.Seen::broker)
+        .containsExactlyInAnyOrder(1, 2, 3);
+  }
+
+  @Test
+  void sendsOneRequestPerLeader() throws InterruptedException {
+    client.context().metadata().awaitTopic("t", 15_000);
+    var partitions = IntStream.range(0, 6).mapToObj(p -> new TopicPartition("t", p)).toList();
+    assertThat(get(admin.listOffsets(partitions, OffsetSpec.latest()))).hasSize(6);
+    assertThat(cluster.seen(ApiKind.LIST_OFFSETS)).hasSize(3);
+  }
+
+  @Test
+  void slowBrokerGetsLongerAttempts() {
+    cluster.script(
+        (broker, kind, request) ->
+            request instanceof MetadataRequest r && r.getContext().getDeadlineMillis() < 5_000
+                ? Fault.reject(ErrorCode.REQUEST_TIMEOUT)
+                : Fault.NONE);
+    assertThat(get(admin.listTopics())).containsExactly("t");
+  }
+
+  @Test
+  void slowLeaderGetsLongerAttempts() {
+    Fault slow = Fault.reject(ErrorCode.REQUEST_TIMEOUT);
+    inject(ApiKind.DELETE_RECORDS, slow, slow, Fault.reject(ErrorCode.OFFSET_OUT_OF_RANGE));
+    assertThat(failure(admin.deleteRecords(T0, 5)).code()).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
+    assertThat(cluster.seen(ApiKind.DELETE_RECORDS))
+        .map(seen -> ((DeleteRecordsRequest) seen.request()).getContext().getDeadlineMillis())
+        .containsExactly(2_000L, 4_000L, 8_000L);
+  }
+
+  @Test
+  void rejectionAfterLostResponseHasUnknownOutcome() {
+    inject(ApiKind.DELETE_RECORDS, new Fault.Drop(false), Fault.reject(ErrorCode.REJECTED));
+    assertThat(failure(admin.deleteRecords(T0, 5)).outcome()).isEqualTo(Outcome.UNKNOWN);
+  }
+
+  @Test
+  void permanentRequestErrorIsNotRetried() {
+    inject(ApiKind.COMMIT, Fault.reject(ErrorCode.INVALID_GROUP_NAME));
+    MillraceException error = failure(admin.markProcessed("g", T0, 1, List.of()));
+    assertThat(error).isExactlyInstanceOf(RequestFailedException.class);
+    assertThat(error.code()).isEqualTo(ErrorCode.INVALID_GROUP_NAME);
+    assertThat(error.outcome()).isEqualTo(Outcome.NOT_DONE);
+    assertThat(cluster.seen(ApiKind.COMMIT)).hasSize(1);
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"METADATA", "INIT_PRODUCER_ID"})
+  void sendFailsWhenPrerequisiteIsPermanentlyRejected(ApiKind kind) {
+    inject(kind, Fault.reject(ErrorCode.UNKNOWN_API));
+    assertThat(failure(client.producer().send(to("t", 0, "a"))).code())
+        .isEqualTo(ErrorCode.UNKNOWN_API);
+  }
+
+  @Test
+  void groupDeletionSharesOneDeadlineAndReleasesHoldAfterFailure() {
+    cluster.script(
+        (broker, kind, request) ->
+            switch (kind) {
+              case GROUP_DELETE -> new Fault.Delay(200, true);
+              case GROUP_ERASE -> Fault.reject(ErrorCode.UNKNOWN_API);
+              default -> Fault.NONE;
+            });
+
+    assertThat(failure(admin.groups().delete("g", false)).code()).isEqualTo(ErrorCode.UNKNOWN_API);
+
+    // The steps share nine tenths of the 30 s timeout, and the first one took 200 ms.
+    var erase = (GroupEraseRequest) cluster.seen(ApiKind.GROUP_ERASE).get(0).request();
+    assertThat(erase.getContext().getDeadlineMillis()).isLessThanOrEqualTo(27_000 - 200);
+    assertThat(cluster.seen(ApiKind.GROUP_DELETE))
+        .map(seen -> ((GroupDeleteRequest) seen.request()).getFinished())
+        .containsExactly(0L, erase.getFenceEpoch());
+  }
+}
