@@ -74,10 +74,15 @@ public final class Broker implements AutoCloseable {
     PeerCredentials credentials = PeerSecurity.load(config);
     JRaftRuntime.ensureStarted();
     DataDirectory directory =
-        DataDirectory.open(disk, config.dataDir(), config.brokerId(), config.clusterId());
+        DataDirectory.open(
+            disk,
+            config.get(BrokerConfig.DATA_DIR),
+            config.get(BrokerConfig.BROKER_ID),
+            config.get(BrokerConfig.CLUSTER_ID));
     Broker broker = null;
     try {
-      PeerSecurity.requireSecret(credentials, config.brokerId(), directory.bootstrapVoters());
+      PeerSecurity.requireSecret(
+          credentials, config.get(BrokerConfig.BROKER_ID), directory.bootstrapVoters());
       broker = new Broker(config, new BrokerParts(config, credentials, disk, directory, fatal));
       broker.run();
       return broker;
@@ -102,11 +107,12 @@ public final class Broker implements AutoCloseable {
    * nobody is told of this broker before everything that acts on the metadata is there.
    */
   private void run() throws IOException {
-    parts.advertised = config.advertised().resolve();
-    InetSocketAddress bound = parts.server.start(config.listen().resolve());
-    if (config.advertised().port() == 0) {
+    parts.advertised = config.get(BrokerConfig.ADVERTISED).resolve();
+    InetSocketAddress bound = parts.server.start(config.get(BrokerConfig.LISTEN).resolve());
+    if (config.get(BrokerConfig.ADVERTISED).port() == 0) {
       parts.advertised =
-          InetSocketAddress.createUnresolved(config.advertised().host(), bound.getPort());
+          InetSocketAddress.createUnresolved(
+              config.get(BrokerConfig.ADVERTISED).host(), bound.getPort());
     }
     parts.metadataGroup.addListener(parts.others::metadataChanged);
     parts.network.addConnectListener(parts.announcer::peerConnected);
@@ -123,7 +129,7 @@ public final class Broker implements AutoCloseable {
           }
         });
     parts.directory.bootstrapVoters().forEach(parts.network::addPeer);
-    config.clusterBrokers().keySet().forEach(parts.network::addPeer);
+    config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(parts.network::addPeer);
     parts.metadataMembership.start();
     parts.announcer.start();
     parts.reconcilerThread.start();

@@ -40,9 +40,7 @@ public final class BrokerMain {
   private static void run(Path configFile) throws IOException {
     Disk disk = new LocalDisk();
     BrokerConfig config = BrokerConfig.load(configFile);
-    if (disk.exists(config.dataDir())) { // Otherwise the start says that it is missing.
-      config = config.onDiskOf(disk.totalBytes(config.dataDir()));
-    }
+
     LOG.info("configuration:\n{}", config.describe());
     CountDownLatch ended = new CountDownLatch(1);
     Broker broker = Broker.start(config, disk, BrokerMain::failLater);
@@ -56,7 +54,7 @@ public final class BrokerMain {
     Runtime.getRuntime().addShutdownHook(hook);
     System.out.println(
         "READY broker="
-            + config.brokerId()
+            + config.get(BrokerConfig.BROKER_ID)
             + " listen="
             + broker.address().getHostString()
             + ":"

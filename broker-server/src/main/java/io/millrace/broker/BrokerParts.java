@@ -3,13 +3,27 @@ package io.millrace.broker;
 import io.millrace.broker.admin.GroupRecovery;
 import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
+import io.millrace.broker.api.AdminApis;
 import io.millrace.broker.api.DeduplicatingErrorLog;
+import io.millrace.broker.api.DeleteRecordsHandler;
+import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.api.GroupApis;
+import io.millrace.broker.api.HandshakeApis;
+import io.millrace.broker.api.ListOffsetsHandler;
+import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.NetworkFaultsHandler;
+import io.millrace.broker.api.PeerApis;
+import io.millrace.broker.api.ProduceHandler;
+import io.millrace.broker.api.ReplicaApis;
+import io.millrace.broker.api.RequestLimits;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.BrokerRegistrar;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.LeaderAnnouncer;
 import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.ReconcilerThread;
 import io.millrace.broker.cluster.controller.ClusterController;
@@ -23,6 +37,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.group.GroupRetention;
@@ -30,6 +45,7 @@ import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.net.NettyServer;
+import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkCounters;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionCounters;
@@ -39,6 +55,7 @@ import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftContext;
+import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.RaftTransport;
@@ -51,6 +68,9 @@ import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.security.PeerCredentials;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
@@ -144,9 +164,9 @@ final class BrokerParts {
         new DiskSpace(
             disk,
             directory.path(),
-            config.diskLowBytes() == 0
+            config.get(BrokerConfig.DISK_LOW_BYTES) == 0
                 ? DiskSpace.Limits.forDiskOf(disk.totalBytes(directory.path()))
-                : DiskSpace.Limits.withLow(config.diskLowBytes()));
+                : DiskSpace.Limits.withLow(config.get(BrokerConfig.DISK_LOW_BYTES)));
     diskSpace.check();
     votes = openVotes(disk, directory);
     KnownPeers knownPeers = KnownPeers.open(disk, directory);
@@ -154,16 +174,17 @@ final class BrokerParts {
         new HashedWheelTimer(
             new DefaultThreadFactory("timer-" + id, true),
             // Answers to heartbeats may wait for a turn: it must be short against a leader's lease.
-            Math.min(MOST_WHEEL_TICK_MILLIS, config.raft().electionTimeoutMillis() / 10),
+            Math.min(
+                MOST_WHEEL_TICK_MILLIS, RaftSettings.from(config).electionTimeoutMillis() / 10),
             TimeUnit.MILLISECONDS,
             WHEEL_SLOTS);
     scheduler = new ThreadScheduler("cluster-" + id);
-    BrokerAddresses addresses = new BrokerAddresses(config.clusterBrokers());
+    BrokerAddresses addresses = new BrokerAddresses(config.get(BrokerConfig.CLUSTER_BROKERS));
 
     NetworkFaults faults = new NetworkFaults();
     peerLoops =
         new MultiThreadIoEventLoopGroup(
-            config.network().peerThreads(),
+            config.get(BrokerConfig.NETWORK_PEER_THREADS),
             new DefaultThreadFactory("peers-" + id, true),
             NioIoHandler.newFactory());
     network =
@@ -180,7 +201,7 @@ final class BrokerParts {
             peerLoops,
             timer,
             faults,
-            config.network().maxFrameBytes());
+            config.get(BrokerConfig.MAX_FRAME_BYTES));
     peerRequests = new RaftTransport(id, network::heard, timer, network.lateAnswers());
     replicas =
         new ReplicaManager(
@@ -190,14 +211,14 @@ final class BrokerParts {
                 votes,
                 network,
                 peerRequests,
-                config.raft(),
+                RaftSettings.from(config),
                 diskSpace,
                 directory.unsyncedBytesMayBeLost()));
 
     others =
         new ClusterPeers(
             directory,
-            config.clusterBrokers().keySet(),
+            config.get(BrokerConfig.CLUSTER_BROKERS).keySet(),
             addresses,
             knownPeers,
             network,
@@ -242,7 +263,7 @@ final class BrokerParts {
             network.clock(),
             scheduler,
             diskSpace,
-            new ByteBudget(config.appendInflightBytes()),
+            new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
             PartitionEnvironment.defaultGroupBudget(),
             new PartitionCounters(),
             new FatalErrorHandler(fatal));
@@ -275,7 +296,14 @@ final class BrokerParts {
             scheduler::nowMillis);
     retention =
         new RetentionManager(
-            id, partitions, replicas, metadata, config.retention(), diskSpace::level);
+            id,
+            partitions,
+            replicas,
+            metadata,
+            new RetentionTimes(
+                config.get(BrokerConfig.RETENTION_CHECK_INTERVAL_MILLIS),
+                config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS)),
+            diskSpace::level);
     reconciler =
         new Reconciler(identity, metadata, registrar::isCaughtUp, partitions, scheduler::nowMillis);
     reconcilerThread = new ReconcilerThread(reconciler, metadataGroup, "reconciler-" + id);
@@ -298,7 +326,7 @@ final class BrokerParts {
         new FetchCoordinator(
             scheduler,
             readers,
-            new ByteBudget(config.fetchResponseBytes()),
+            new ByteBudget(config.get(BrokerConfig.FETCH_RESPONSE_BYTES)),
             FetchCoordinator.DEFAULT_MAX_WAITING,
             environment.counters());
     status =
@@ -311,10 +339,9 @@ final class BrokerParts {
             fetches,
             new GroupRetention(metadata, partitions),
             diskSpace,
-            faults,
             others::notUp,
             raftGroups::progress,
-            this::server);
+            () -> server().gauges());
     ReplicaSource replicaSource = new ReplicaSource(disk, replicas::source);
     GroupRecovery recovery =
         new GroupRecovery(
@@ -326,48 +353,78 @@ final class BrokerParts {
             raftGroups,
             links,
             replicaSource);
-    BrokerHandlers handlers =
-        new BrokerHandlers(
+    RequestLimits limits = RequestLimits.DEFAULT;
+    Routes routes =
+        new Routes()
+            .add(ApiKind.PRODUCE, new ProduceHandler(partitions, timer, limits))
+            .add(ApiKind.FETCH, new FetchHandler(fetches, partitions))
+            .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(partitions, readers, limits))
+            .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(partitions, timer, limits))
+            .add(
+                ApiKind.NETWORK_FAULTS,
+                new NetworkFaultsHandler(
+                    id, config.get(BrokerConfig.FAULTS_ALLOWED), faults, network::hasPeer));
+    new HandshakeApis(
             identity,
-            config.network().maxFrameBytes(),
+            config.get(BrokerConfig.MAX_FRAME_BYTES),
+            Broker.FEATURE_LEVEL,
+            Broker.VERSION,
+            credentials,
+            hello -> authorizePeer(knownPeers, hello),
+            new DeduplicatingErrorLog(LOG))
+        .register(routes);
+    new MetadataApis(
+            metadata, registrar::isCaughtUp, new ProducerIds(id, metadata), diskSpace, limits)
+        .register(routes);
+    new GroupApis(
+            id,
+            groups,
             metadata,
-            diskSpace,
             registrar::isCaughtUp,
             leaders,
-            this::metadataIdxSaid,
             partitions,
-            fetches,
-            groups,
-            peerRequests,
-            network::pinged,
-            transfers::move,
-            credentials,
-            knownPeers,
-            others::updateAddress,
-            status,
-            new NetworkFaultsHandler(id, config.faultsAllowed(), faults, network::hasPeer),
+            new GroupRetention(metadata, partitions),
             timer,
             readers,
+            limits)
+        .register(routes);
+    new PeerApis(
+            id,
+            peerRequests,
+            network::pinged,
+            metadata,
+            leaders,
+            this::metadataIdxSaid,
+            transfers::move)
+        .register(routes);
+    new ReplicaApis(replicaSource, replicas::has, copies).register(routes);
+    ReplicaAdmin replicaAdmin =
+        new ReplicaAdmin(
+            id,
+            metadataGroup,
+            replicas,
+            links,
+            transfers::move,
             replicaSource,
+            recovery,
+            operators);
+    new AdminApis(
+            identity,
+            Broker.VERSION,
+            System.nanoTime(),
+            status,
+            faults,
+            replicaAdmin,
             replicas.refills(),
-            replicas::has,
-            copies,
-            new ReplicaAdmin(
-                id,
-                metadataGroup,
-                replicas,
-                links,
-                transfers::move,
-                replicaSource,
-                recovery,
-                operators),
-            new DeduplicatingErrorLog(LOG));
+            readers,
+            copies)
+        .register(routes);
     server =
         new NettyServer(
-            config.network(),
-            handlers.all(),
+            NetworkConfig.from(config),
+            routes,
             new NetworkCounters(),
-            "b" + id,
+            executors,
             faults,
             credentials.tls());
   }
@@ -399,6 +456,15 @@ final class BrokerParts {
 
   private MetadataMembership metadataMembership() {
     return metadataMembership;
+  }
+
+  private void authorizePeer(KnownPeers knownPeers, PeerHelloRequest hello) {
+    String error = knownPeers.refusal(hello.getBrokerId(), hello.getIncarnation());
+    if (error == null) {
+      others.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
+    } else if (!hello.getJoins()) {
+      throw new RequestRejectedException(ErrorCode.INCARNATION_MISMATCH, error);
+    }
   }
 
   private NettyServer server() {

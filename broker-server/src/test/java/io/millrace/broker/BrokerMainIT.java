@@ -94,7 +94,7 @@ class BrokerMainIT {
         1,
         "millrace broker: "
             + config
-            + ": unknown key \"max.conections\" (value \"5\"); did you mean \"max.connections\"?");
+            + ": Unknown key max.conections. Did you mean max.connections?");
     assertThat(Files.readAllLines(errors)).hasSize(1);
   }
 
@@ -112,7 +112,7 @@ class BrokerMainIT {
       ends(
           start("--config", config(other.getLocalPort()).toString()),
           1,
-          "millrace broker: cannot listen on 127.0.0.1:" + other.getLocalPort() + ": ");
+          "millrace broker: Cannot listen on 127.0.0.1:" + other.getLocalPort() + ": ");
     }
   }
 

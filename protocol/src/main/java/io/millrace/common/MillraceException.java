@@ -2,7 +2,10 @@ package io.millrace.common;
 
 import java.util.Objects;
 
-/** An error with its {@link ErrorCode}; the message begins with the code's name. */
+/**
+ * The base class of Millrace errors. The message starts with the name of the {@link ErrorCode}.
+ * Check {@link #outcome()} before repeating a write.
+ */
 public class MillraceException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;

@@ -1,11 +1,11 @@
 package io.millrace.common;
 
-/** What a caller may conclude about a request. Every {@link ErrorCode} belongs to exactly one. */
+/** Whether a request took effect. Every {@link ErrorCode} has exactly one outcome. */
 public enum Outcome {
-  /** It happened, with the promised durability. */
+  /** The request succeeded with the configured durability. */
   DONE,
-  /** It certainly did not happen and will not happen later; sending it again cannot double it. */
+  /** The request failed and will never take effect. Repeating it cannot create a duplicate. */
   NOT_DONE,
-  /** It may have happened, or may still happen. Only an idempotent retry or a read tells. */
+  /** The request may have taken effect, or may still do so. */
   UNKNOWN
 }

@@ -2,16 +2,13 @@ package io.millrace.embedded;
 
 import io.millrace.broker.Broker;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.config.HostPort;
 import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
-import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
@@ -24,6 +21,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
@@ -88,7 +86,7 @@ public final class EmbeddedCluster implements AutoCloseable {
           DEFAULT_ELECTION_TIMEOUT_MILLIS,
           id -> null,
           RetentionTimes.DEFAULT,
-          RaftSettings.DEFAULT_SCRUB_INTERVAL_MILLIS);
+          21_600_000);
     }
 
     public Options withDisks(IntFunction<Disk> newDisks) {
@@ -294,32 +292,30 @@ public final class EmbeddedCluster implements AutoCloseable {
     if (brokers.containsKey(id)) {
       throw new IllegalStateException("broker " + id + " runs already");
     }
-    HostPort anyPort = new HostPort(HOST, 0);
+
     Disk disk = options.disks().apply(id);
-    BrokerConfig config =
-        new BrokerConfig(
-            id,
-            "",
-            anyPort,
-            anyPort,
-            dataDirectory(id),
-            new TreeMap<>(),
-            secretFile(),
-            options.peerTls().apply(id),
-            NetworkConfig.defaults(HEAP_PER_BROKER),
-            HEAP_PER_BROKER / 4,
-            HEAP_PER_BROKER / 4,
-            new RaftSettings(
-                options.electionTimeoutMillis(),
-                RaftSettings.DEFAULT_CHECKPOINT_BYTES,
-                RaftSettings.DEFAULT_CHECKPOINT_MILLIS,
-                RaftSettings.DEFAULT_REFILL_BYTES_PER_SECOND,
-                RaftSettings.DEFAULT_SCRUB_BYTES_PER_SECOND,
-                options.scrubIntervalMillis()),
-            options.retention(),
-            diskLowBytes(disk),
-            true,
-            Map.of());
+    Properties settings = new Properties();
+    settings.setProperty("broker.id", String.valueOf(id));
+    settings.setProperty("listen", HOST + ":0");
+    settings.setProperty("data.dir", String.valueOf(dataDirectory(id)));
+    settings.setProperty("cluster.secret.file", String.valueOf(secretFile()));
+    settings.setProperty("append.inflight.bytes", String.valueOf(HEAP_PER_BROKER / 4));
+    settings.setProperty(
+        "raft.election.timeout.millis", String.valueOf(options.electionTimeoutMillis()));
+    settings.setProperty("scrub.interval.millis", String.valueOf(options.scrubIntervalMillis()));
+    settings.setProperty(
+        "retention.check.interval.millis", String.valueOf(options.retention().checkMillis()));
+    settings.setProperty(
+        "segment.delete.delay.millis", String.valueOf(options.retention().deleteDelayMillis()));
+    settings.setProperty("disk.low.bytes", String.valueOf(diskLowBytes(disk)));
+    settings.setProperty("faults.allowed", "true");
+    PeerTlsFiles tls = options.peerTls().apply(id);
+    if (tls != null) {
+      settings.setProperty("peer.tls.certificate", tls.certificate().toString());
+      settings.setProperty("peer.tls.key", tls.key().toString());
+      settings.setProperty("peer.tls.trust", tls.trust().toString());
+    }
+    BrokerConfig config = BrokerConfig.of(settings, HEAP_PER_BROKER);
     Broker started = Broker.start(config, disk, this::fatal);
     brokers.put(id, started);
     for (Broker broker : brokers.values()) {

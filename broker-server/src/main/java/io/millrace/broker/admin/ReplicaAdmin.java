@@ -1,6 +1,5 @@
 package io.millrace.broker.admin;
 
-import io.millrace.broker.api.ReplicaOperations;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
@@ -35,7 +34,7 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>Threads: any; the work, which waits for other brokers, runs on the executor.
  */
-public final class ReplicaAdmin implements ReplicaOperations {
+public final class ReplicaAdmin {
 
   private static final long NO_LEADER = -1;
   private static final long ASK_MILLIS = 3000;
@@ -98,12 +97,10 @@ public final class ReplicaAdmin implements ReplicaOperations {
     return new MillraceException(ErrorCode.REJECTED, text);
   }
 
-  @Override
   public CompletableFuture<RecoverGroupResponse> recover(RecoverGroupRequest request) {
     return CompletableFuture.supplyAsync(() -> recovery.recover(request), executor);
   }
 
-  @Override
   public CompletableFuture<RebuildReplicaResponse> rebuild(RebuildReplicaRequest request) {
     return CompletableFuture.supplyAsync(
         () -> {

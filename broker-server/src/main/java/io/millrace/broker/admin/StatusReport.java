@@ -1,8 +1,6 @@
 package io.millrace.broker.admin;
 
 import com.alipay.sofa.jraft.core.State;
-import io.millrace.broker.api.BrokerStatusHandler;
-import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.io.DiskSpace;
@@ -10,11 +8,9 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
-import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.transport.RaftTransport;
@@ -23,7 +19,6 @@ import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.Gauge;
-import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -45,7 +40,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
  */
-public final class StatusReport implements BrokerStatusHandler.Source {
+public final class StatusReport {
 
   private static final Logger LOG = LoggerFactory.getLogger(StatusReport.class);
 
@@ -62,10 +57,10 @@ public final class StatusReport implements BrokerStatusHandler.Source {
   private final FetchCoordinator fetches;
   private final GroupRetention groupRetention;
   private final DiskSpace diskSpace;
-  private final NetworkFaults faults;
+
   private final Supplier<List<Integer>> unreachedPeers;
   private final UnaryOperator<String> changes;
-  private final Supplier<NettyServer> server;
+  private final Supplier<List<Gauge>> networkGauges;
 
   public StatusReport(
       MetadataGroup metadataGroup,
@@ -76,10 +71,9 @@ public final class StatusReport implements BrokerStatusHandler.Source {
       FetchCoordinator fetches,
       GroupRetention groupRetention,
       DiskSpace diskSpace,
-      NetworkFaults faults,
       Supplier<List<Integer>> unreachedPeers,
       UnaryOperator<String> changes,
-      Supplier<NettyServer> server) {
+      Supplier<List<Gauge>> networkGauges) {
     this.metadataGroup = metadataGroup;
     this.replicas = replicas;
     this.peerRequests = peerRequests;
@@ -88,18 +82,16 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     this.fetches = fetches;
     this.groupRetention = groupRetention;
     this.diskSpace = diskSpace;
-    this.faults = faults;
+
     this.unreachedPeers = unreachedPeers;
     this.changes = changes;
-    this.server = server;
+    this.networkGauges = networkGauges;
   }
 
-  @Override
   public int metadataLeader() {
     return metadataGroup.leader();
   }
 
-  @Override
   public List<ReplicaStatus> replicas(String segmentsOf) {
     List<ReplicaStatus> all = new ArrayList<>();
     for (ReplicaManager.View view : replicas.views()) {
@@ -227,9 +219,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
     };
   }
 
-  @Override
   public List<Gauge> gauges() {
-    List<Gauge> gauges = new ArrayList<>(server.get().gauges());
+    List<Gauge> gauges = new ArrayList<>(networkGauges.get());
     gauges.add(
         gauge(
             "append.inflight.bytes",
@@ -268,7 +259,6 @@ public final class StatusReport implements BrokerStatusHandler.Source {
         group -> gauges.add(gauge(RETENTION_LEFT + "." + group.getKey(), group.getValue(), 0)));
   }
 
-  @Override
   public DiskStatus disk() {
     return DiskStatus.newBuilder()
         .setLevel(
@@ -284,14 +274,8 @@ public final class StatusReport implements BrokerStatusHandler.Source {
         .build();
   }
 
-  @Override
   public List<Integer> unreachedPeers() {
     return unreachedPeers.get();
-  }
-
-  @Override
-  public List<PeerFaults> networkFaults() {
-    return NetworkFaultsHandler.toWire(faults.active());
   }
 
   private static Gauge gauge(String name, long used, long limit) {

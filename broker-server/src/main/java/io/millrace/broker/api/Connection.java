@@ -1,58 +1,51 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.security.PeerTranscript;
-import io.millrace.protocol.message.PeerChannel;
 import java.util.Set;
 
-/** One connection, as request handlers see it. Threads: its event loop, unless stated. */
+/** The view of a connection that handlers get. Use it on the event loop unless noted otherwise. */
 public interface Connection {
 
-  /** Address of the other side, for texts. */
+  /** Returns the remote address, for messages. */
   String remote();
 
-  /** What the other side has proven to be. */
   Role role();
 
-  /** Id of the broker at the other side; 0 unless the role is PEER. */
+  /** Returns the remote broker's id, or 0 unless the role is PEER. */
   int peerBrokerId();
 
-  /** After a good HELLO: every client request is admitted, up to the full frame limit. */
-  void acceptClient(String clientName);
+  /** Completes a client's handshake. */
+  void acceptClient();
 
-  /**
-   * The names in the certificate that the other side showed; null when the connection is in plain
-   * text.
-   */
+  /** Returns the names in the remote certificate, or null if the connection does not use TLS. */
   Set<String> certificateNames();
 
-  /** After a good PEER_HELLO: only the proof that meets the challenge is admitted next. */
+  /** Stores the challenge for a PEER_HELLO. Only PEER_PROOF is allowed next. */
   void challengePeer(PeerTranscript challenge);
 
-  /** What {@link #challengePeer} was given, once: a challenge can be tried once. */
+  /** Removes and returns the challenge, so that it can be attempted only once. */
   PeerTranscript takeChallenge();
 
-  /**
-   * After a good PEER_PROOF: requests between brokers are admitted, and the connection moves to the
-   * event loops of the peers. Its response is written there; nothing is read in between.
-   */
-  void acceptPeer(int brokerId, PeerChannel channel);
+  /** Completes a broker's handshake and moves the connection to the peer event loops. */
+  void acceptPeer(int brokerId);
 
   /**
-   * Runs the action when the connection is gone, or at once when it is gone already. The handle
-   * returned forgets the action again; both may be called on any thread.
+   * Runs an action when the connection closes, or immediately if it is closed. Thread-safe.
+   *
+   * @return a callback that deregisters the action
    */
   Runnable onClose(Runnable action);
 
-  /** Stage of the handshake. */
+  /** The handshake state. */
   enum Role {
-    /** Nothing said yet: only HELLO and PEER_HELLO are admitted. */
+    /** Only HELLO and PEER_HELLO are allowed. */
     NEW,
-    /** It says that it is a broker: only PEER_PROOF is admitted. */
+    /** Only PEER_PROOF is allowed. */
     CHALLENGED,
     CLIENT,
     PEER;
 
-    /** Past the handshake. */
+    /** Returns whether the handshake is complete. */
     public boolean isAdmitted() {
       return this == CLIENT || this == PEER;
     }

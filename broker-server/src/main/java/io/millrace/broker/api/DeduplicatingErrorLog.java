@@ -1,42 +1,41 @@
 package io.millrace.broker.api;
 
-import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.LongAdder;
 import org.slf4j.Logger;
 
 /**
- * Logs each distinct error once, with its stack trace, and counts the rest: a fault that every
- * request meets cannot fill the log. After {@link #MAX_DISTINCT} kinds of errors further kinds are
- * counted only. Threads: any.
+ * Logs each distinct error once and only counts repetitions, so that clients cannot flood the log.
+ * Thread-safe.
  */
 public final class DeduplicatingErrorLog {
 
   static final int MAX_DISTINCT = 256;
 
   private final Logger log;
-  private final Map<String, LongAdder> counts = new ConcurrentHashMap<>();
+  private final Set<String> logged = ConcurrentHashMap.newKeySet();
   private final LongAdder total = new LongAdder();
 
   public DeduplicatingErrorLog(Logger log) {
     this.log = log;
   }
 
-  /** Notes a fault in what the text names. */
-  public void record(String what, Throwable error) {
+  /** Records an exception. Repetitions have the same operation, class and throw site. */
+  public void record(String operation, Throwable error) {
     total.increment();
     StackTraceElement[] trace = error.getStackTrace();
-    String place = trace.length == 0 ? "" : trace[0].toString();
-    if (isFirst(what + '|' + error.getClass().getName() + '|' + place)) {
-      log.error("{} failed; further errors like this are counted only", what, error);
+    String site = trace.length == 0 ? "" : trace[0].toString();
+    if (isFirst(operation + '|' + error.getClass().getName() + '|' + site)) {
+      log.error("{} failed (repetitions are not logged)", operation, error);
     }
   }
 
-  /** Notes an event without a stack trace; the key decides whether it was logged before. */
+  /** Records a warning. Repetitions have the same key. */
   public void recordEvent(String key, String text) {
     total.increment();
     if (isFirst(key)) {
-      log.warn("{}; further events like this are counted only", text);
+      log.warn("{} (repetitions are not logged)", text);
     }
   }
 
@@ -45,18 +44,6 @@ public final class DeduplicatingErrorLog {
   }
 
   private boolean isFirst(String key) {
-    LongAdder known = counts.get(key);
-    if (known == null && counts.size() < MAX_DISTINCT) {
-      LongAdder mine = new LongAdder();
-      known = counts.putIfAbsent(key, mine);
-      if (known == null) {
-        mine.increment();
-        return true;
-      }
-    }
-    if (known != null) {
-      known.increment();
-    }
-    return false;
+    return logged.size() < MAX_DISTINCT && logged.add(key);
   }
 }

@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
@@ -8,7 +7,6 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
@@ -37,11 +35,6 @@ public final class FetchHandler implements RequestHandler {
   public FetchHandler(FetchCoordinator fetches, PartitionLookup partitions) {
     this.fetches = fetches;
     this.partitions = partitions;
-  }
-
-  @Override
-  public ApiKind kind() {
-    return ApiKind.FETCH;
   }
 
   @Override

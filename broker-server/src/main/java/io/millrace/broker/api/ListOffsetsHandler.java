@@ -1,17 +1,13 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
 import io.millrace.protocol.message.ListOffsetsResult;
 import io.millrace.protocol.message.OffsetKind;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 
 /**
  * Offsets by name or time. A search by time reads files, so such a request is answered by a reader
@@ -22,22 +18,11 @@ public final class ListOffsetsHandler implements RequestHandler {
   private final PartitionLookup partitions;
   private final Executor readers;
   private final RequestLimits limits;
-  private final DeduplicatingErrorLog errors;
 
-  public ListOffsetsHandler(
-      PartitionLookup partitions,
-      Executor readers,
-      RequestLimits limits,
-      DeduplicatingErrorLog errors) {
+  public ListOffsetsHandler(PartitionLookup partitions, Executor readers, RequestLimits limits) {
     this.partitions = partitions;
     this.readers = readers;
     this.limits = limits;
-    this.errors = errors;
-  }
-
-  @Override
-  public ApiKind kind() {
-    return ApiKind.LIST_OFFSETS;
   }
 
   @Override
@@ -51,23 +36,7 @@ public final class ListOffsetsHandler implements RequestHandler {
       responder.respond(answer(header));
       return;
     }
-    try {
-      readers.execute(() -> answerFromFiles(header, responder));
-    } catch (RejectedExecutionException stopped) {
-      responder.fail(ErrorCode.SHUTTING_DOWN, "this broker stops; ask another one");
-    }
-  }
-
-  private void answerFromFiles(ListOffsetsRequest header, Responder responder) {
-    ListOffsetsResponse response;
-    try {
-      response = answer(header);
-    } catch (RuntimeException | Error fault) {
-      errors.record("search of offsets by time", fault);
-      responder.fail(ErrorCode.SERVER_ERROR, "search of offsets by time failed: " + fault);
-      return;
-    }
-    responder.respond(response);
+    responder.execute(readers, () -> responder.respond(answer(header)));
   }
 
   private ListOffsetsResponse answer(ListOffsetsRequest header) {

@@ -4,7 +4,6 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.NetworkFaultsRequest;
 import io.millrace.protocol.message.NetworkFaultsResponse;
@@ -18,33 +17,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A client commands faults in the network between this broker and others. Refused, reading
- * included, unless the configuration allows it. A request is carried out whole or not at all.
+ * Handles NETWORK_FAULTS, which reads or atomically replaces the injected faults between this
+ * broker and its peers. Requires {@code faults.allowed=true}.
  */
-public final class NetworkFaultsHandler implements RequestHandler {
+public record NetworkFaultsHandler(
+    int brokerId, boolean allowed, NetworkFaults faults, IntPredicate isPeer)
+    implements RequestHandler {
 
   private static final Logger LOG = LoggerFactory.getLogger(NetworkFaultsHandler.class);
-
-  private final int brokerId;
-  private final boolean allowed;
-  private final NetworkFaults faults;
-  private final IntPredicate isPeer;
-
-  /**
-   * @param isPeer whether this broker keeps connections to the one with that id
-   */
-  public NetworkFaultsHandler(
-      int brokerId, boolean allowed, NetworkFaults faults, IntPredicate isPeer) {
-    this.brokerId = brokerId;
-    this.allowed = allowed;
-    this.faults = faults;
-    this.isPeer = isPeer;
-  }
-
-  @Override
-  public ApiKind kind() {
-    return ApiKind.NETWORK_FAULTS;
-  }
 
   @Override
   public void handle(RequestContext request, Responder responder) {
@@ -52,17 +32,16 @@ public final class NetworkFaultsHandler implements RequestHandler {
     if (!allowed) {
       throw new RequestRejectedException(
           ErrorCode.REJECTED,
-          "broker "
+          "Broker "
               + brokerId
-              + " does not allow network faults, which are for tests and learning: start it with"
-              + " faults.allowed=true in its configuration (a local cluster: bin/millrace cluster"
-              + " down, then bin/millrace cluster up --allow-faults)");
+              + " does not allow network faults. Start it with faults.allowed=true (for a"
+              + " local cluster: bin/millrace cluster down, then bin/millrace cluster up"
+              + " --allow-faults)");
     }
     switch (header.getAction()) {
       case FAULTS_READ -> {}
       case FAULTS_REPLACE -> replace(header);
-      case UNRECOGNIZED ->
-          throw RequestLimits.malformed("action " + header.getActionValue() + " is not known here");
+      case UNRECOGNIZED -> throw RequestLimits.unknownAction(header.getActionValue());
     }
     responder.respond(
         NetworkFaultsResponse.newBuilder()
@@ -77,22 +56,14 @@ public final class NetworkFaultsHandler implements RequestHandler {
       int id = peer.getBrokerId();
       if (!isPeer.test(id)) {
         throw new RequestRejectedException(
-            ErrorCode.REJECTED,
-            id == brokerId
-                ? "broker " + id + " has no network to itself"
-                : "broker "
-                    + brokerId
-                    + " has no network to broker "
-                    + id
-                    + ", which it does not"
-                    + " know");
+            ErrorCode.REJECTED, "Broker %d is not a peer of broker %d", id, brokerId);
       }
       try {
         if (links.put(id, new Link(fromWire(peer.getTo()), fromWire(peer.getFrom()))) != null) {
-          throw RequestLimits.malformed("broker " + id + " is named twice");
+          throw RequestLimits.malformed("Broker " + id + " is listed twice");
         }
       } catch (IllegalArgumentException outOfRange) {
-        throw RequestLimits.malformed("broker " + id + ": " + outOfRange.getMessage());
+        throw RequestLimits.malformed("Broker " + id + ": " + outOfRange.getMessage());
       }
     }
     if (links.isEmpty()) {
@@ -100,7 +71,7 @@ public final class NetworkFaultsHandler implements RequestHandler {
     } else {
       faults.replace(links);
     }
-    LOG.warn("network faults by command of a client: {}", faults);
+    LOG.warn("A client set the injected network faults to {}", faults);
   }
 
   private static Flow fromWire(FlowFaults flow) {
@@ -108,8 +79,7 @@ public final class NetworkFaultsHandler implements RequestHandler {
         flow.getDropped(), flow.getLatencyMillis(), flow.getJitterMillis(), flow.getLossPercent());
   }
 
-  /** The faults as messages, in the order of the peers. */
-  public static List<PeerFaults> toWire(Map<Integer, Link> links) {
+  static List<PeerFaults> toWire(Map<Integer, Link> links) {
     List<PeerFaults> all = new ArrayList<>();
     links.forEach(
         (peer, link) ->

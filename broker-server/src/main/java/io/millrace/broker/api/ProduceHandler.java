@@ -1,13 +1,12 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.frame.Errors;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceBatch;
@@ -44,11 +43,6 @@ public final class ProduceHandler implements RequestHandler {
     this.partitions = partitions;
     this.timer = timer;
     this.limits = limits;
-  }
-
-  @Override
-  public ApiKind kind() {
-    return ApiKind.PRODUCE;
   }
 
   @Override

@@ -3,37 +3,40 @@ package io.millrace.broker.api;
 import io.millrace.common.ErrorCode;
 
 /**
- * Bounds on the counts inside one request, so that a small frame cannot ask for much work.
+ * Limits on the counts in one request, so that a small frame cannot cause unbounded work.
  *
- * @param maxPartitions partitions or batches of one request
- * @param maxTopics topic names of one request
+ * @param maxPartitions the maximum number of partitions or batches
+ * @param maxTopics the maximum number of topic names
  */
 public record RequestLimits(int maxPartitions, int maxTopics) {
 
   public static final RequestLimits DEFAULT = new RequestLimits(2_000, 1_000);
 
   void checkPartitions(int count) {
-    check("partitions in one request", count, maxPartitions);
+    check("partitions", count, maxPartitions);
   }
 
   void checkTopics(int count) {
-    check("topics in one request", count, maxTopics);
+    check("topics", count, maxTopics);
   }
 
-  private static void check(String what, int count, int limit) {
+  private static void check(String items, int count, int limit) {
     if (count > limit) {
-      throw malformed(what + ": " + count + ", the limit is " + limit + "; split the request");
+      throw malformed("Request has %d %s, the limit is %d. Split the request", count, items, limit);
     }
   }
 
-  /** Refuses a field that must not be negative. */
   static void notNegative(String field, long value) {
     if (value < 0) {
       throw malformed(field + " is " + value + ", it must not be negative");
     }
   }
 
-  static RequestRejectedException malformed(String text) {
-    return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text);
+  static RequestRejectedException unknownAction(int action) {
+    return malformed("Action %d is not supported. Upgrade the broker", action);
+  }
+
+  static RequestRejectedException malformed(String text, Object... args) {
+    return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text, args);
   }
 }

@@ -1,16 +1,18 @@
 package io.millrace.broker.api;
 
 import io.millrace.common.ErrorCode;
+import java.util.Locale;
 
-/** A request that breaks a rule, with the error to answer. Cheap: it has no stack trace. */
+/** Thrown by a handler to respond with an error. It has no stack trace, so it is cheap. */
 public final class RequestRejectedException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;
 
   private final ErrorCode code;
 
-  public RequestRejectedException(ErrorCode code, String text) {
-    super(text, null, false, false);
+  /** Creates an exception. If there are arguments, the text is their format string. */
+  public RequestRejectedException(ErrorCode code, String text, Object... args) {
+    super(args.length == 0 ? text : String.format(Locale.ROOT, text, args), null, false, false);
     this.code = code;
   }
 

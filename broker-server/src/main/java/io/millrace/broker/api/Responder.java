@@ -4,32 +4,77 @@ import com.google.protobuf.Message;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
+import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
 
 /**
- * Takes the one answer to a request. Threads: any. A second answer is a fault of the handler: what
- * it carries is released, and the call throws {@link IllegalStateException}. Answers to a
- * connection that is gone are dropped.
+ * Sends the single response to a request. Thread-safe.
+ *
+ * <p>A second response releases its payload and throws {@link IllegalStateException}. A response to
+ * a closed connection is dropped.
  */
 public interface Responder {
 
+  /** Blocking work that sends the response or throws. */
+  @FunctionalInterface
+  interface Task {
+    void run() throws IOException;
+  }
+
   void respond(Message header);
 
-  /** The request was one that has no answer. */
-  void noResponse();
-
-  /** Takes over the payload. */
+  /** Responds with a payload and takes ownership of its buffer. */
   void respond(Message header, ByteBuf payload);
 
   /**
-   * The payload is the bytes of the slices, in their order. The action releases them; it runs
-   * exactly once, when the slices are written or cannot be, on any thread.
+   * Responds with log slices as the payload.
+   *
+   * @param release runs exactly once, on any thread, after the write has completed or failed
    */
   void respond(Message header, List<FetchSlice> slices, Runnable release);
 
-  /** Answers with nothing but an error; right for every kind. */
+  /** Completes a one-way request. */
+  void noResponse();
+
+  /** Responds with an error. */
   void fail(ErrorCode code, String text);
 
-  /** As {@link #fail}, after which the connection is closed. */
+  /**
+   * Responds with the error for an exception. An exception without an error code is logged and
+   * reported as {@code SERVER_ERROR}. An {@link Error} is fatal.
+   */
+  void fail(Throwable failure);
+
+  /** Responds with an error and then closes the connection. */
   void failAndClose(ErrorCode code, String text);
+
+  /** Responds with the result or failure of a future. */
+  default void respondWhenDone(CompletableFuture<? extends Message> response) {
+    response
+        .thenAccept(this::respond)
+        .exceptionally(
+            failure -> {
+              fail(failure.getCause());
+              return null;
+            });
+  }
+
+  /** Runs a task off the event loop, and responds with an error if the task throws. */
+  default void execute(Executor executor, Task task) {
+    try {
+      executor.execute(
+          () -> {
+            try {
+              task.run();
+            } catch (IOException | RuntimeException e) {
+              fail(e);
+            }
+          });
+    } catch (RejectedExecutionException e) {
+      fail(ErrorCode.SHUTTING_DOWN, "The broker is shutting down");
+    }
+  }
 }

@@ -1,27 +1,28 @@
 package io.millrace.broker.api;
 
 import io.millrace.protocol.frame.ApiKind;
-import java.util.Collection;
 import java.util.EnumMap;
 import java.util.Map;
 
-/** The handlers by kind; immutable. */
+/** Maps each request kind to its handler. Filled before the server starts and read-only after. */
 public final class Routes {
 
-  private final Map<ApiKind, RequestHandler> byKind = new EnumMap<>(ApiKind.class);
+  private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);
 
-  public Routes(Collection<? extends RequestHandler> handlers) {
-    for (RequestHandler handler : handlers) {
-      RequestHandler other = byKind.put(handler.kind(), handler);
-      if (other != null) {
-        throw new IllegalArgumentException(
-            handler.kind() + " has two handlers: " + other + " and " + handler);
-      }
+  /**
+   * Adds a route and returns this table.
+   *
+   * @throws IllegalArgumentException if the kind already has a handler
+   */
+  public Routes add(ApiKind kind, RequestHandler handler) {
+    if (handlers.putIfAbsent(kind, handler) != null) {
+      throw new IllegalArgumentException(kind + " already has a handler");
     }
+    return this;
   }
 
-  /** Null when this broker has none. */
+  /** Returns the handler for a request kind, or null. */
   public RequestHandler find(ApiKind kind) {
-    return byKind.get(kind);
+    return handlers.get(kind);
   }
 }

@@ -1,20 +1,18 @@
 package io.millrace.broker.common;
 
 /**
- * Clock and timers of this package, so that tests turn them by hand.
- *
- * <p>Threads: any. Tasks run on one thread and must not block.
+ * A clock and timer that tests can replace. Thread-safe. Tasks share a thread and must not block.
  */
 public interface Scheduler {
 
-  /** Milliseconds of a clock that never goes back; only differences mean something. */
+  /** Returns monotonic milliseconds with an arbitrary origin. */
   long nowMillis();
 
   Scheduled schedule(long delayMillis, Runnable task);
 
-  /** A task that has not run yet. */
+  /** A scheduled task. */
   interface Scheduled {
-    /** The task will not begin any more; it may be running. */
+    /** Cancels the task unless it has already started. */
     void cancel();
   }
 }

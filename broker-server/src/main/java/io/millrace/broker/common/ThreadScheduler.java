@@ -7,14 +7,7 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * The real {@link Scheduler}.
- *
- * <p>Owns: one daemon thread, ended by {@link #close}.
- *
- * <p>Errors: what a task throws is logged; other tasks go on. Tasks scheduled after close never
- * run.
- */
+/** A {@link Scheduler} with its own thread. Tasks that are scheduled after closing never run. */
 public final class ThreadScheduler implements Scheduler, AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
@@ -48,7 +41,7 @@ public final class ThreadScheduler implements Scheduler, AutoCloseable {
           executor.schedule(() -> run(task), Math.max(0, delayMillis), TimeUnit.MILLISECONDS);
       return () -> future.cancel(false);
     } catch (RejectedExecutionException e) {
-      LOG.debug("a timer was set after the scheduler was closed");
+      LOG.debug("Ignoring a task that was scheduled after shutdown");
       return NEVER;
     }
   }

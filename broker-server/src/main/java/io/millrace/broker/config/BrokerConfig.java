@@ -1,337 +1,405 @@
 package io.millrace.broker.config;
 
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.net.NetworkConfig;
-import io.millrace.broker.raft.RaftSettings;
+import static io.millrace.broker.config.ConfigKey.integer;
+import static io.millrace.broker.config.ConfigKey.size;
+
 import java.io.BufferedReader;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Collections;
-import java.util.EnumMap;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.SortedMap;
 import java.util.StringJoiner;
-import java.util.TreeMap;
-import java.util.stream.Stream;
+import java.util.TreeSet;
+import java.util.function.Function;
 
-/**
- * The checked configuration of one broker. Immutable; made before anything starts, so a broker that
- * runs has sensible values only. Errors: {@link ConfigException} with one line naming key, value
- * and limit.
- *
- * @param clusterId the cluster that the data directory must belong to, empty for any
- * @param clusterBrokers addresses of the initial brokers by id
- * @param secretFile the secret that the brokers share; null = none
- * @param peerTls files for TLS between brokers; null = plain text
- * @param appendInflightBytes batches accepted and not yet replicated, over all partitions
- * @param fetchResponseBytes record batches in answers to fetches that are not sent
- * @param retention when what may go is looked for and deleted
- * @param diskLowBytes free space below which no records are taken; 0 = as the disk is
- * @param faultsAllowed a client may command faults in the network to other brokers
- * @param effective every key with its value in use and where the value came from, for printing
- */
-public record BrokerConfig(
-    int brokerId,
-    String clusterId,
-    HostPort listen,
-    HostPort advertised,
-    Path dataDir,
-    SortedMap<Integer, HostPort> clusterBrokers,
-    Path secretFile,
-    PeerTlsFiles peerTls,
-    NetworkConfig network,
-    long appendInflightBytes,
-    long fetchResponseBytes,
-    RaftSettings raft,
-    RetentionTimes retention,
-    long diskLowBytes,
-    boolean faultsAllowed,
-    Map<ConfigKey, Effective> effective) {
+/** The validated settings of one broker. Immutable. */
+public final class BrokerConfig {
 
   public static final int MAX_BROKER_ID = 65_535;
-  private static final long MIN_DISK_LOW_BYTES = 1024 * 1024;
-  private static final long MIN_DEFAULT_FETCH_BYTES = 64L * 1024 * 1024;
 
-  /** A value in use and its origin. */
-  public record Effective(String value, Origin origin) {}
+  private static final int KIB = 1024;
+  private static final int MIB = 1024 * KIB;
 
-  /** Where a value came from. */
-  public enum Origin {
-    DEFAULT,
-    FILE;
+  private static final Map<String, ConfigKey<?>> KEYS = new LinkedHashMap<>();
+  private static final Map<String, String> FORMER_NAMES =
+      Map.of("refill.bytes.per.second", "resync.bytes.per.second");
 
-    @Override
-    public String toString() {
-      return name().toLowerCase(java.util.Locale.ROOT);
+  public static final ConfigKey<Integer> BROKER_ID =
+      define(
+          "broker.id",
+          integer(1, MAX_BROKER_ID),
+          null,
+          "Unique id of this broker in its cluster, 1 to 65535.");
+
+  public static final ConfigKey<String> CLUSTER_ID =
+      define(
+          "cluster.id",
+          text -> text,
+          config -> "",
+          "If set, the data directory must belong to this cluster.");
+
+  public static final ConfigKey<HostPort> LISTEN =
+      define(
+          "listen",
+          HostPort::parse,
+          null,
+          "The host:port to bind, for clients and brokers. Port 0 picks a free port.");
+
+  public static final ConfigKey<HostPort> ADVERTISED =
+      define(
+          "advertised",
+          HostPort::parse,
+          config -> config.get(LISTEN),
+          "The host:port that clients and other brokers connect to. Default: listen.");
+
+  public static final ConfigKey<Path> DATA_DIR =
+      define(
+          "data.dir",
+          ConfigKey::parsePath,
+          null,
+          "The data directory, created by `broker format`.");
+
+  public static final ConfigKey<SortedMap<Integer, HostPort>> CLUSTER_BROKERS =
+      define(
+          "cluster.brokers",
+          ConfigKey::parseBrokers,
+          config -> Collections.emptySortedMap(),
+          "Comma-separated id@host:port of the initial brokers. Used only for discovery;"
+              + " `broker format` sets the voters. Required unless the listen port is 0.");
+
+  public static final ConfigKey<Path> CLUSTER_SECRET_FILE =
+      define(
+          "cluster.secret.file",
+          ConfigKey::parsePath,
+          config -> null,
+          "File with the secret that brokers use to authenticate each other. It must be"
+              + " readable only by its owner. Required with more than one broker.");
+
+  public static final ConfigKey<Path> PEER_TLS_CERTIFICATE =
+      define(
+          "peer.tls.certificate",
+          ConfigKey::parsePath,
+          config -> null,
+          "PEM certificate chain for the name broker-N. Enables TLS between brokers.");
+
+  public static final ConfigKey<Path> PEER_TLS_KEY =
+      define(
+          "peer.tls.key",
+          ConfigKey::parsePath,
+          config -> null,
+          "Unencrypted PKCS #8 private key in PEM format, readable only by its owner.");
+
+  public static final ConfigKey<Path> PEER_TLS_TRUST =
+      define(
+          "peer.tls.trust",
+          ConfigKey::parsePath,
+          config -> null,
+          "PEM certificates of the authorities that sign broker certificates.");
+
+  public static final ConfigKey<Integer> NETWORK_CLIENT_THREADS =
+      define(
+          "network.client.threads",
+          integer(1, 256),
+          config -> Math.min(16, Math.max(2, Runtime.getRuntime().availableProcessors())),
+          "Event loops for clients, 1 to 256. Default: one per processor, between 2 and 16.");
+
+  public static final ConfigKey<Integer> NETWORK_PEER_THREADS =
+      define(
+          "network.peer.threads",
+          integer(1, 64),
+          config -> 2,
+          "Event loops for broker connections in each direction, 1 to 64. Default: 2.");
+
+  public static final ConfigKey<Integer> MAX_FRAME_BYTES =
+      define(
+          "max.frame.bytes",
+          size(MIB, 256 * MIB),
+          config -> 20 * MIB,
+          "Maximum request size, 1 MiB to 256 MiB. Default: 20 MiB.");
+
+  public static final ConfigKey<Integer> MAX_CONNECTIONS =
+      define(
+          "max.connections",
+          integer(1, 1_000_000),
+          config -> 1000,
+          "Maximum number of client connections, 1 to 1000000. Default: 1000.");
+
+  public static final ConfigKey<Long> NETWORK_IN_BYTES =
+      define(
+          "network.in.bytes",
+          size(1),
+          config -> Math.max(config.maxHeapBytes / 8, 2L * config.get(MAX_FRAME_BYTES)),
+          "Memory for partly received frames, once for clients and once for brokers. Reads"
+              + " pause above it. Minimum: max.frame.bytes. Default: 1/8 of the heap, at least"
+              + " two frames.");
+
+  public static final ConfigKey<Long> NETWORK_OUT_BYTES =
+      define(
+          "network.out.bytes",
+          size(64 * KIB),
+          config -> Math.max(config.maxHeapBytes / 8, 16 * MIB),
+          "Limit on unsent responses. Above it, connections with unsent responses are not"
+              + " read. Minimum: 64 KiB. Default: 1/8 of the heap, at least 16 MiB.");
+
+  public static final ConfigKey<Long> FETCH_RESPONSE_BYTES =
+      define(
+          "fetch.response.bytes",
+          size(1),
+          config -> Math.max(config.maxHeapBytes / 4, 64 * MIB),
+          "Limit on record batches in unsent fetch responses. Fetches are throttled above"
+              + " it. Minimum: max.frame.bytes. Default: 1/4 of the heap, at least 64 MiB.");
+
+  public static final ConfigKey<Long> APPEND_INFLIGHT_BYTES =
+      define(
+          "append.inflight.bytes",
+          size(1),
+          config -> Math.max(config.maxHeapBytes / 8, 2L * config.get(MAX_FRAME_BYTES)),
+          "Memory for batches that are being replicated. Producers are throttled above it."
+              + " Minimum: max.frame.bytes. Default: 1/8 of the heap, at least two frames.");
+
+  public static final ConfigKey<Integer> CONNECTION_OUT_BYTES =
+      define(
+          "connection.out.bytes",
+          size(64 * KIB, Integer.MAX_VALUE),
+          config -> 4 * MIB,
+          "Limit on unsent responses per connection, 64 KiB to 2 GiB. Default: 4 MiB.");
+
+  public static final ConfigKey<Integer> CONNECTION_REQUESTS =
+      define(
+          "connection.requests",
+          integer(1, 100_000),
+          config -> 256,
+          "Maximum in-flight requests per connection, 1 to 100000. Default: 256.");
+
+  public static final ConfigKey<Integer> HANDSHAKE_TIMEOUT_MILLIS =
+      define(
+          "handshake.timeout.millis",
+          integer(100, 600_000),
+          config -> 10_000,
+          "Time for a connection to complete its handshake, 100 to 600000. Default: 10000.");
+
+  public static final ConfigKey<Integer> STALL_TIMEOUT_MILLIS =
+      define(
+          "stall.timeout.millis",
+          integer(100, 3_600_000),
+          config -> 30_000,
+          "A connection is closed when a transfer falls this far behind a rate of 64"
+              + " KiB/s, 100 to 3600000. Default: 30000.");
+
+  public static final ConfigKey<Integer> RAFT_ELECTION_TIMEOUT_MILLIS =
+      define(
+          "raft.election.timeout.millis",
+          integer(100, 60_000),
+          config -> 2000,
+          "Raft election timeout, 100 to 60000. Heartbeats are sent four times as often."
+              + " The failure detector replaces a dead leader sooner. Default: 2000.");
+
+  public static final ConfigKey<Long> CHECKPOINT_BYTES =
+      define(
+          "checkpoint.bytes",
+          size(64 * KIB),
+          config -> 64L * MIB,
+          "Log bytes between checkpoints, which bounds replay at startup. Minimum: 64 KiB."
+              + " Default: 64 MiB.");
+
+  public static final ConfigKey<Integer> CHECKPOINT_INTERVAL_MILLIS =
+      define(
+          "checkpoint.interval.millis",
+          integer(100, 3_600_000),
+          config -> 60_000,
+          "Maximum time before new entries are checkpointed, 100 to 3600000. Default: 60000.");
+
+  public static final ConfigKey<Integer> RETENTION_CHECK_INTERVAL_MILLIS =
+      define(
+          "retention.check.interval.millis",
+          integer(50, 3_600_000),
+          config -> 1000,
+          "Interval between retention checks, 50 to 3600000. Default: 1000.");
+
+  public static final ConfigKey<Integer> SEGMENT_DELETE_DELAY_MILLIS =
+      define(
+          "segment.delete.delay.millis",
+          integer(0, 3_600_000),
+          config -> 60_000,
+          "Delay before expired segment files are deleted, 0 to 3600000. It is shortened"
+              + " when they exceed 5% of the partition's size limit. Default: 60000.");
+
+  public static final ConfigKey<Long> DISK_LOW_BYTES =
+      define(
+          "disk.low.bytes",
+          size(0),
+          config -> 0L,
+          "Writes and new topics are rejected below this much free space. Below a quarter"
+              + " of it, only operations that free space are accepted. Minimum: 1 MiB. Default:"
+              + " 0, which means 10% of the disk, at most 1 GiB.");
+
+  public static final ConfigKey<Long> RESYNC_BYTES_PER_SECOND =
+      define(
+          "resync.bytes.per.second",
+          size(64 * KIB),
+          config -> 100L * MIB,
+          "Rate limit for repairing replicas from other brokers. Minimum: 64 KiB. Default:"
+              + " 100 MiB. The former name refill.bytes.per.second is also accepted.");
+
+  public static final ConfigKey<Long> SCRUB_BYTES_PER_SECOND =
+      define(
+          "scrub.bytes.per.second",
+          size(0),
+          config -> 4L * MIB,
+          "Read rate of the background corruption scan; 0 disables it. Default: 4 MiB.");
+
+  public static final ConfigKey<Integer> SCRUB_INTERVAL_MILLIS =
+      define(
+          "scrub.interval.millis",
+          integer(100, Integer.MAX_VALUE),
+          config -> 21_600_000,
+          "Pause between corruption scans, at least 100. Default: 21600000 (6 hours).");
+
+  public static final ConfigKey<Boolean> FAULTS_ALLOWED =
+      define(
+          "faults.allowed",
+          ConfigKey::parseBoolean,
+          config -> false,
+          "Lets any client inject network faults between brokers. For tests only. Default: false.");
+
+  private final long maxHeapBytes;
+  private final Map<String, String> configured = new HashMap<>();
+  private final Map<String, Object> values = new LinkedHashMap<>();
+
+  private BrokerConfig(Properties properties, long maxHeapBytes) {
+    this.maxHeapBytes = maxHeapBytes;
+    for (String property : new TreeSet<>(properties.stringPropertyNames())) {
+      String name = FORMER_NAMES.getOrDefault(property, property);
+      if (!KEYS.containsKey(name)) {
+        throw new ConfigException(
+            "Unknown key %s. Did you mean %s?"
+                .formatted(name, EditDistance.closest(name, KEYS.keySet())));
+      }
+      if (!properties.getProperty(property).isBlank()) {
+        configured.put(name, properties.getProperty(property).trim());
+      }
     }
-  }
-
-  public BrokerConfig {
-    range(ConfigKey.BROKER_ID, brokerId, 1, MAX_BROKER_ID);
-    if (advertised.isWildcard()) {
-      throw new IllegalArgumentException(
-          "advertised = "
-              + advertised
-              + " names every interface, so nobody could connect to it. Set advertised to an"
-              + " address that clients and the other brokers can reach");
-    }
-    if (advertised.port() == 0 && listen.port() != 0) {
-      throw new IllegalArgumentException(
-          "advertised = " + advertised + " has port 0; that is only possible with listen port 0");
-    }
-    clusterBrokers.forEach(
-        (id, address) -> {
-          range(ConfigKey.CLUSTER_BROKERS, id, 1, MAX_BROKER_ID);
-          if (address.isWildcard() || address.port() == 0) {
-            throw new IllegalArgumentException(
-                "cluster.brokers has "
-                    + id
-                    + "@"
-                    + address
-                    + ", which cannot be connected to. Give a host and a port that others reach");
-          }
-        });
-    HostPort own = clusterBrokers.get(brokerId);
-    if (own != null && advertised.port() != 0 && !own.equals(advertised)) {
-      throw new IllegalArgumentException(
-          "cluster.brokers has "
-              + brokerId
-              + "@"
-              + own
-              + " for this broker, but it advertises "
-              + advertised
-              + ". Make the two equal");
-    }
-    range(
-        ConfigKey.APPEND_INFLIGHT_BYTES,
-        appendInflightBytes,
-        network.maxFrameBytes(),
-        Long.MAX_VALUE);
-    range(
-        ConfigKey.FETCH_RESPONSE_BYTES,
-        fetchResponseBytes,
-        network.maxFrameBytes(),
-        Long.MAX_VALUE);
-    if (diskLowBytes != 0) {
-      range(ConfigKey.DISK_LOW_BYTES, diskLowBytes, MIN_DISK_LOW_BYTES, Long.MAX_VALUE);
-    }
-    clusterBrokers = Collections.unmodifiableSortedMap(new TreeMap<>(clusterBrokers));
-    effective =
-        effective.isEmpty() ? Map.of() : Collections.unmodifiableMap(new EnumMap<>(effective));
-  }
-
-  /** Reads and checks a properties file (UTF-8). */
-  public static BrokerConfig load(Path file) {
-    Properties properties = new Properties();
-    try (BufferedReader reader = Files.newBufferedReader(file, StandardCharsets.UTF_8)) {
-      properties.load(reader);
-    } catch (NoSuchFileException missing) {
-      throw new ConfigException("configuration file " + file + " does not exist", missing);
-    } catch (IOException | IllegalArgumentException unreadable) {
-      throw new ConfigException(
-          "configuration file " + file + " cannot be read: " + unreadable.getMessage(), unreadable);
-    }
-    try {
-      return of(properties, Runtime.getRuntime().maxMemory());
-    } catch (ConfigException wrong) {
-      throw new ConfigException(file + ": " + wrong.getMessage(), wrong);
-    }
-  }
-
-  /** Checks the given properties; defaults that depend on memory use the stated heap. */
-  public static BrokerConfig of(Properties properties, long maxHeapBytes) {
-    try {
-      return parse(new ConfigValues(properties), maxHeapBytes);
-    } catch (IllegalArgumentException wrong) {
-      throw new ConfigException(wrong.getMessage(), wrong);
-    }
-  }
-
-  private static BrokerConfig parse(ConfigValues values, long maxHeapBytes) {
-    int brokerId = values.integer(ConfigKey.BROKER_ID, 0);
-    HostPort listen = values.address(ConfigKey.LISTEN, null);
-    HostPort advertised = values.address(ConfigKey.ADVERTISED, listen);
-    Path dataDir = Path.of(values.text(ConfigKey.DATA_DIR)).toAbsolutePath().normalize();
-    SortedMap<Integer, HostPort> brokers = values.brokers(ConfigKey.CLUSTER_BROKERS);
-    int maxFrameBytes =
-        (int)
-            Math.min(
-                Integer.MAX_VALUE,
-                values.bytes(ConfigKey.MAX_FRAME_BYTES, NetworkConfig.DEFAULT_MAX_FRAME_BYTES));
-    NetworkConfig network =
-        new NetworkConfig(
-            values.integer(ConfigKey.NETWORK_CLIENT_THREADS, NetworkConfig.defaultClientThreads()),
-            values.integer(ConfigKey.NETWORK_PEER_THREADS, NetworkConfig.DEFAULT_PEER_THREADS),
-            maxFrameBytes,
-            values.integer(ConfigKey.MAX_CONNECTIONS, NetworkConfig.DEFAULT_MAX_CONNECTIONS),
-            values.bytes(
-                ConfigKey.NETWORK_IN_BYTES,
-                NetworkConfig.defaultInBytes(maxHeapBytes, maxFrameBytes)),
-            values.bytes(ConfigKey.NETWORK_OUT_BYTES, NetworkConfig.defaultOutBytes(maxHeapBytes)),
-            (int)
-                Math.min(
-                    Integer.MAX_VALUE,
-                    values.bytes(
-                        ConfigKey.CONNECTION_OUT_BYTES,
-                        NetworkConfig.DEFAULT_OUT_BYTES_PER_CONNECTION)),
-            values.integer(
-                ConfigKey.CONNECTION_REQUESTS, NetworkConfig.DEFAULT_REQUESTS_PER_CONNECTION),
-            values.integer(
-                ConfigKey.HANDSHAKE_TIMEOUT_MILLIS, NetworkConfig.DEFAULT_HANDSHAKE_MILLIS),
-            values.integer(ConfigKey.STALL_TIMEOUT_MILLIS, NetworkConfig.DEFAULT_STALL_MILLIS));
-    long appendInflightBytes =
-        values.bytes(
-            ConfigKey.APPEND_INFLIGHT_BYTES, Math.max(maxHeapBytes / 8, 2L * maxFrameBytes));
-    return new BrokerConfig(
-        brokerId,
-        values.optionalText(ConfigKey.CLUSTER_ID),
-        listen,
-        advertised,
-        dataDir,
-        brokers,
-        file(values, ConfigKey.CLUSTER_SECRET_FILE),
-        peerTls(values),
-        network,
-        appendInflightBytes,
-        values.bytes(
-            ConfigKey.FETCH_RESPONSE_BYTES, Math.max(maxHeapBytes / 4, MIN_DEFAULT_FETCH_BYTES)),
-        raftSettings(values),
-        retentionTimes(values),
-        values.bytes(ConfigKey.DISK_LOW_BYTES, 0),
-        values.flag(ConfigKey.FAULTS_ALLOWED, false),
-        values.effective());
-  }
-
-  private static Path file(ConfigValues values, ConfigKey key) {
-    String path = values.optionalText(key);
-    return path.isEmpty() ? null : Path.of(path).toAbsolutePath().normalize();
-  }
-
-  private static PeerTlsFiles peerTls(ConfigValues values) {
-    PeerTlsFiles files =
-        new PeerTlsFiles(
-            file(values, ConfigKey.PEER_TLS_CERTIFICATE),
-            file(values, ConfigKey.PEER_TLS_KEY),
-            file(values, ConfigKey.PEER_TLS_TRUST));
-    List<Path> set =
-        Stream.of(files.certificate(), files.key(), files.trust())
-            .filter(Objects::nonNull)
-            .toList();
-    if (set.size() == 1 || set.size() == 2) {
-      throw new IllegalArgumentException(
-          "of peer.tls.certificate, peer.tls.key and peer.tls.trust only "
-              + set.size()
-              + " of 3 are set ("
-              + set.get(0)
-              + "); set all of them for TLS between brokers, or none");
-    }
-    return set.isEmpty() ? null : files;
-  }
-
-  private static RaftSettings raftSettings(ConfigValues values) {
-    int electionTimeoutMillis =
-        values.integer(
-            ConfigKey.RAFT_ELECTION_TIMEOUT_MILLIS, RaftSettings.DEFAULT_ELECTION_TIMEOUT_MILLIS);
-    range(ConfigKey.RAFT_ELECTION_TIMEOUT_MILLIS, electionTimeoutMillis, 100, 60_000);
-    long checkpointBytes =
-        values.bytes(ConfigKey.CHECKPOINT_BYTES, RaftSettings.DEFAULT_CHECKPOINT_BYTES);
-    range(ConfigKey.CHECKPOINT_BYTES, checkpointBytes, 64 * 1024, Long.MAX_VALUE);
-    int checkpointMillis =
-        values.integer(
-            ConfigKey.CHECKPOINT_INTERVAL_MILLIS, (int) RaftSettings.DEFAULT_CHECKPOINT_MILLIS);
-    range(ConfigKey.CHECKPOINT_INTERVAL_MILLIS, checkpointMillis, 100, 3_600_000);
-    long refillBytes =
-        values.bytes(
-            ConfigKey.REFILL_BYTES_PER_SECOND, RaftSettings.DEFAULT_REFILL_BYTES_PER_SECOND);
-    range(ConfigKey.REFILL_BYTES_PER_SECOND, refillBytes, 64 * 1024, Long.MAX_VALUE);
-    long scrubBytes =
-        values.bytes(ConfigKey.SCRUB_BYTES_PER_SECOND, RaftSettings.DEFAULT_SCRUB_BYTES_PER_SECOND);
-    int scrubMillis =
-        values.integer(
-            ConfigKey.SCRUB_INTERVAL_MILLIS, (int) RaftSettings.DEFAULT_SCRUB_INTERVAL_MILLIS);
-    range(ConfigKey.SCRUB_INTERVAL_MILLIS, scrubMillis, 100, Integer.MAX_VALUE);
-    return new RaftSettings(
-        electionTimeoutMillis,
-        checkpointBytes,
-        checkpointMillis,
-        refillBytes,
-        scrubBytes,
-        scrubMillis);
-  }
-
-  private static RetentionTimes retentionTimes(ConfigValues values) {
-    int checkMillis =
-        values.integer(
-            ConfigKey.RETENTION_CHECK_INTERVAL_MILLIS, RetentionTimes.DEFAULT_CHECK_MILLIS);
-    range(
-        ConfigKey.RETENTION_CHECK_INTERVAL_MILLIS,
-        checkMillis,
-        RetentionTimes.MIN_CHECK_MILLIS,
-        RetentionTimes.MAX_CHECK_MILLIS);
-    int deleteDelayMillis =
-        values.integer(
-            ConfigKey.SEGMENT_DELETE_DELAY_MILLIS, RetentionTimes.DEFAULT_DELETE_DELAY_MILLIS);
-    range(
-        ConfigKey.SEGMENT_DELETE_DELAY_MILLIS,
-        deleteDelayMillis,
-        0,
-        RetentionTimes.MAX_DELETE_DELAY_MILLIS);
-    return new RetentionTimes(checkMillis, deleteDelayMillis);
+    KEYS.forEach((name, key) -> values.put(name, resolve(key)));
+    checkConsistency();
   }
 
   /**
-   * With the limits that depend on the disk of the data directory, where the file gives none.
+   * Reads a UTF-8 properties file.
    *
-   * @param totalBytes size of that disk
+   * @throws ConfigException if the file is unreadable or a setting is invalid
    */
-  public BrokerConfig onDiskOf(long totalBytes) {
-    long low = DiskSpace.Limits.forDiskOf(totalBytes).lowBytes();
-    if (diskLowBytes != 0 || low < MIN_DISK_LOW_BYTES) {
-      return this;
+  public static BrokerConfig load(Path file) {
+    try (BufferedReader reader = Files.newBufferedReader(file)) {
+      Properties properties = new Properties();
+      properties.load(reader);
+      return of(properties, Runtime.getRuntime().maxMemory());
+    } catch (NoSuchFileException e) {
+      throw new ConfigException("Configuration file " + file + " does not exist", e);
+    } catch (IOException | IllegalArgumentException e) {
+      throw new ConfigException("Cannot read " + file + ": " + e.getMessage(), e);
+    } catch (ConfigException e) {
+      throw new ConfigException(file + ": " + e.getMessage(), e);
     }
-    Map<ConfigKey, Effective> known = new EnumMap<>(ConfigKey.class);
-    known.putAll(effective);
-    known.put(ConfigKey.DISK_LOW_BYTES, new Effective(Long.toString(low), Origin.DEFAULT));
-    return new BrokerConfig(
-        brokerId,
-        clusterId,
-        listen,
-        advertised,
-        dataDir,
-        clusterBrokers,
-        secretFile,
-        peerTls,
-        network,
-        appendInflightBytes,
-        fetchResponseBytes,
-        raft,
-        retention,
-        low,
-        faultsAllowed,
-        known);
   }
 
-  /** One line per key, in the order of the reference: {@code key = value (origin)}. */
+  /**
+   * Creates a configuration from properties.
+   *
+   * @param maxHeapBytes the heap size from which default memory budgets are derived
+   * @throws ConfigException if a setting is invalid
+   */
+  public static BrokerConfig of(Properties properties, long maxHeapBytes) {
+    return new BrokerConfig(properties, maxHeapBytes);
+  }
+
+  /** Returns the configured or default value. An unset optional file is null. */
+  @SuppressWarnings("unchecked") // The value came from this key's parser or default.
+  public <T> T get(ConfigKey<T> key) {
+    return (T) values.get(key.name());
+  }
+
+  /** Returns the files for TLS between brokers, or null if TLS is disabled. */
+  public PeerTlsFiles peerTls() {
+    return get(PEER_TLS_KEY) == null
+        ? null
+        : new PeerTlsFiles(get(PEER_TLS_CERTIFICATE), get(PEER_TLS_KEY), get(PEER_TLS_TRUST));
+  }
+
+  /** Returns one line per key: {@code key = value (origin)}. */
   public String describe() {
     StringJoiner lines = new StringJoiner("\n");
-    effective.forEach(
-        (key, entry) -> lines.add(key.key() + " = " + entry.value() + " (" + entry.origin() + ")"));
+    for (String name : values.keySet()) {
+      String value = configured.getOrDefault(name, Objects.toString(values.get(name), ""));
+      lines.add(name + " = " + value + (configured.containsKey(name) ? " (file)" : " (default)"));
+    }
     return lines.toString();
   }
 
-  private static void range(ConfigKey key, long value, long min, long max) {
-    if (value < min || value > max) {
-      throw new IllegalArgumentException(
-          key.key()
-              + " = "
-              + value
-              + (value < min ? " is below the least value " + min : " is above the limit " + max));
+  static List<ConfigKey<?>> keys() {
+    return List.copyOf(KEYS.values());
+  }
+
+  private static <T> ConfigKey<T> define(
+      String name, Function<String, T> parser, Function<BrokerConfig, T> defaultValue, String doc) {
+    ConfigKey<T> key = new ConfigKey<>(name, parser, defaultValue, doc);
+    KEYS.put(name, key);
+    return key;
+  }
+
+  private <T> T resolve(ConfigKey<T> key) {
+    String text = configured.get(key.name());
+    if (text == null && key.required()) {
+      throw missing(key);
     }
+    try {
+      return text == null ? key.defaultValue().apply(this) : key.parser().apply(text);
+    } catch (IllegalArgumentException e) {
+      throw invalid(key, e.getMessage());
+    }
+  }
+
+  private void checkConsistency() {
+    HostPort advertised = get(ADVERTISED);
+    boolean fixedPort = get(LISTEN).port() != 0;
+    if (advertised.isWildcard() || (fixedPort && advertised.port() == 0)) {
+      throw invalid(ADVERTISED, "must be a host and port that clients and brokers can connect to");
+    }
+    if (fixedPort && get(CLUSTER_BROKERS).isEmpty()) {
+      throw missing(CLUSTER_BROKERS);
+    }
+    HostPort listed = get(CLUSTER_BROKERS).getOrDefault(get(BROKER_ID), advertised);
+    if (advertised.port() != 0 && !listed.equals(advertised)) {
+      throw invalid(ADVERTISED, "must match this broker's entry in cluster.brokers, " + listed);
+    }
+    for (var budget : List.of(NETWORK_IN_BYTES, APPEND_INFLIGHT_BYTES, FETCH_RESPONSE_BYTES)) {
+      if (get(budget) < get(MAX_FRAME_BYTES)) {
+        throw invalid(budget, "must be at least max.frame.bytes, " + get(MAX_FRAME_BYTES));
+      }
+    }
+    if (get(DISK_LOW_BYTES) != 0 && get(DISK_LOW_BYTES) < MIB) {
+      throw invalid(DISK_LOW_BYTES, "must be at least " + MIB);
+    }
+    List<ConfigKey<Path>> tls = List.of(PEER_TLS_CERTIFICATE, PEER_TLS_KEY, PEER_TLS_TRUST);
+    List<ConfigKey<Path>> set = tls.stream().filter(key -> get(key) != null).toList();
+    if (!set.isEmpty() && !set.equals(tls)) {
+      throw invalid(set.get(0), "TLS needs peer.tls.certificate, peer.tls.key and peer.tls.trust");
+    }
+  }
+
+  private static ConfigException missing(ConfigKey<?> key) {
+    return new ConfigException(key.name() + " is missing. " + key.doc());
+  }
+
+  private ConfigException invalid(ConfigKey<?> key, String reason) {
+    String value = configured.getOrDefault(key.name(), Objects.toString(get(key)));
+    return new ConfigException("Invalid " + key.name() + " = " + value + ": " + reason);
   }
 }

@@ -1,9 +1,6 @@
 package io.millrace.broker.config;
 
-/**
- * A configuration that the broker refuses to start with. The message is one line for people: key,
- * value, limit, what to do.
- */
+/** An invalid broker configuration. The message is one line with the key, value and limit. */
 public final class ConfigException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;

@@ -2,35 +2,31 @@ package io.millrace.broker.config;
 
 import java.net.InetSocketAddress;
 
-/**
- * An address as written in a configuration: {@code host:port}, IPv6 hosts in square brackets. The
- * host is not resolved here: a name may move to another machine while the broker runs.
- */
+/** An unresolved {@code host:port} address. IPv6 hosts are written in square brackets. */
 public record HostPort(String host, int port) {
 
   public HostPort {
     if (host == null || host.isBlank()) {
-      throw new IllegalArgumentException("an address needs a host before the colon");
+      throw new IllegalArgumentException("the host is empty");
     }
     if (port < 0 || port > 65_535) {
       throw new IllegalArgumentException("port " + port + " is outside 0..65535");
     }
   }
 
-  /** Parses {@code host:port}; the error names the text and the form that is expected. */
+  /** Parses {@code host:port}, or throws {@link IllegalArgumentException}. */
   public static HostPort parse(String text) {
     String trimmed = text.trim();
     int colon = trimmed.lastIndexOf(':');
     if (colon <= 0) {
-      throw new IllegalArgumentException(
-          "\"" + text + "\" is not an address; write host:port, for example 127.0.0.1:7171");
+      throw new IllegalArgumentException("\"" + text + "\" is not in the form host:port");
     }
     String host = trimmed.substring(0, colon);
     if (host.startsWith("[") && host.endsWith("]")) {
       host = host.substring(1, host.length() - 1);
     } else if (host.indexOf(':') >= 0) {
       throw new IllegalArgumentException(
-          "\"" + text + "\" has several colons; write an IPv6 host in brackets, as in [::1]:7171");
+          "\"" + text + "\" needs brackets around the IPv6 host, as in [::1]:7171");
     }
     String portText = trimmed.substring(colon + 1);
     int port;
@@ -38,22 +34,16 @@ public record HostPort(String host, int port) {
       port = Integer.parseInt(portText);
     } catch (NumberFormatException notANumber) {
       throw new IllegalArgumentException(
-          "\"" + text + "\" has the port \"" + portText + "\"; a port is a number in 0..65535",
-          notANumber);
+          "\"" + text + "\" has the non-numeric port \"" + portText + "\"", notANumber);
     }
     return new HostPort(host, port);
   }
 
-  /** True for the addresses that mean "every interface": nobody can connect to them. */
+  /** Returns whether the host stands for all interfaces. */
   public boolean isWildcard() {
     return host.equals("0.0.0.0") || host.equals("::") || host.equals("*");
   }
 
-  public HostPort withPort(int newPort) {
-    return new HostPort(host, newPort);
-  }
-
-  /** For binding and connecting; resolves the host. */
   public InetSocketAddress resolve() {
     return host.equals("*") ? new InetSocketAddress(port) : new InetSocketAddress(host, port);
   }

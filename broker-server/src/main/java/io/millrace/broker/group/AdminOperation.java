@@ -6,26 +6,25 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The reset or deletion of one group that an administrator waits for, and the time in which nobody
- * may join because of it.
- *
- * <p>Threads: one.
+ * The pending reset or deletion of a consumer group, and its hold. The hold blocks joins while the
+ * admin client updates the partitions. Not thread-safe.
  */
 final class AdminOperation {
 
   /**
-   * What an administrator waits for.
+   * A pending request.
    *
-   * @param removed members that go with it
+   * @param removal true for a deletion, false for a reset
+   * @param removed the members to remove
    */
   record Request(RequestHandle handle, boolean removal, Set<String> removed) {}
 
-  /** Null = none. */
+  /** Null if no request is pending. */
   private Request request;
 
   private long heldUntilMillis = Long.MIN_VALUE;
 
-  /** The answer that the hold belongs to; 0 = none yet. */
+  /** The fence epoch that identifies the hold, or 0 until the request is applied. */
   private long heldFenceEpoch;
 
   Request request() {
@@ -38,7 +37,7 @@ final class AdminOperation {
     heldFenceEpoch = 0;
   }
 
-  /** When the hold ends or ended; the smallest number = there was none. */
+  /** Returns the end of the hold, or {@code Long.MIN_VALUE} if there is none. */
   long heldUntilMillis() {
     return heldUntilMillis;
   }
@@ -47,7 +46,7 @@ final class AdminOperation {
     return nowMillis < heldUntilMillis;
   }
 
-  /** Only whoever was told this epoch: another one may have begun its work meanwhile. */
+  /** Ends the hold, unless it belongs to a later operation with another fence epoch. */
   void endHold(long fenceEpoch) {
     if (fenceEpoch == heldFenceEpoch) {
       heldUntilMillis = Long.MIN_VALUE;
@@ -59,10 +58,10 @@ final class AdminOperation {
   }
 
   /**
-   * The entry that was proposed for a request has ended; a stale one is proposed anew.
+   * Responds to the request whose proposal has finished. After a stale proposal the request stays
+   * pending and is proposed again.
    *
-   * @param proposed the request that it was for; null = none
-   * @param minEpoch that the entry was given
+   * @param proposed the request that the proposal was for, or null
    */
   void onProposalResult(Request proposed, long minEpoch, ProposalResult end, List<Effect> out) {
     if (proposed == null || proposed != request || end.stale()) {
@@ -88,9 +87,9 @@ final class AdminOperation {
   }
 
   /**
-   * This broker coordinates no more.
+   * Fails the pending request because this broker is no longer the coordinator.
    *
-   * @param inFlight an entry is on its way: it may be in the log, asking again finds out
+   * @param inFlight whether a proposal is in flight, which makes the outcome unknown
    */
   void end(ErrorCode code, String text, boolean inFlight, List<Effect> out) {
     if (request != null) {

@@ -10,21 +10,23 @@ import java.util.Map;
 import java.util.function.Predicate;
 
 /**
- * What a member is told.
+ * The assignment that is sent to a member.
  *
- * @param assigned what it shall hold
- * @param pending what it will hold when another member has released it
- * @param hash of both lists
+ * @param assigned the partitions that the member may claim now
+ * @param pending the partitions that another member must release first
+ * @param hash a hash of both lists, to detect changes
  */
 record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pending, long hash) {
 
-  /** Of FNV-1a, 64 bits. */
+  /** The 64-bit FNV-1a offset basis. */
   private static final long HASH_START = 0xcbf29ce484222325L;
 
   private static final long HASH_PRIME = 0x100000001b3L;
 
   /**
-   * @param free no other member may hold the partition
+   * Splits a member's target assignment into assigned and pending partitions.
+   *
+   * @param free tests that no other member may still own a partition
    */
   static Assignment of(
       ConsumerGroupEntry entry,

@@ -14,16 +14,16 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
 
-/** Decides which member shall hold which partition. Pure: equal inputs give equal results. */
+/** Deterministic strategies for assigning partitions to members. */
 enum Assignor {
-  /** Even counts, and as few partitions as possible move. */
+  /** Balances the counts and moves as few partitions as possible (see KIP-54). */
   STICKY,
-  /** Per topic, consecutive partitions to the members in the order of their ids. */
+  /** Gives each member a consecutive range of each topic, in member order. */
   RANGE,
-  /** Even counts, without regard to who holds what now. */
+  /** Balances the counts and ignores the current assignment. */
   UNIFORM;
 
-  /** Null when there is none of this name; the empty name is the default. */
+  /** Returns the assignor with this name, or null. The empty name selects the default. */
   static Assignor named(String name) {
     return switch (name) {
       case "", "sticky" -> STICKY;
@@ -38,15 +38,14 @@ enum Assignor {
   }
 
   /**
-   * What the assignment is made from.
+   * The input of an assignment.
    *
-   * @param members in any order
-   * @param current who the partitions belong to now; to members that are gone too
+   * @param current the current owner of each partition, which may be a departed member
    */
   record Input(
       Collection<MemberEntry> members, ClusterTopics topics, Map<GroupPartition, String> current) {}
 
-  /** Partitions of every member, by member id. */
+  /** Returns the partitions of each member, by member id. */
   Map<String, NavigableSet<GroupPartition>> assign(Input input) {
     Builder builder = new Builder(input);
     switch (this) {
@@ -64,7 +63,7 @@ enum Assignor {
   private static final class Builder {
     final Map<String, NavigableSet<GroupPartition>> assignment = new TreeMap<>();
 
-    /** Members that want a topic, in their order. */
+    /** The members that subscribe to each topic, in member order. */
     private final Map<UUID, List<String>> subscribers = new HashMap<>();
 
     private final List<GroupPartition> partitions = new ArrayList<>();
@@ -128,9 +127,9 @@ enum Assignor {
     }
 
     /**
-     * Moves one partition after the other from whoever has most to whoever has fewest. Each move
-     * lowers the sum of squared counts, so it ends; where it ends, no two members that want the
-     * same topics differ by more than one.
+     * Moves partitions from the most loaded to the least loaded members. Each move lowers the sum
+     * of squared counts, so the loop terminates. Members with equal subscriptions then differ by at
+     * most one partition.
      */
     void balance() {
       boolean moved = true;
@@ -144,7 +143,7 @@ enum Assignor {
       }
     }
 
-    /** The last one that can go goes: whoever keeps few keeps the beginning of what it had. */
+    /** Moves the donor's last partition whose move improves the balance, if there is one. */
     private boolean moveOnePartition(String donor) {
       for (GroupPartition partition : assignment.get(donor).descendingSet()) {
         String recipient = leastLoadedSubscriber(partition);

@@ -7,29 +7,25 @@ import java.util.Map;
 import java.util.UUID;
 
 /**
- * The topics of the cluster at one moment, as far as groups care.
+ * A snapshot of the cluster's topics and their partition counts.
  *
- * @param byId in the order of their names
+ * @param byId iterates in the order of topic names
  */
 public record ClusterTopics(Map<UUID, Topic> byId) {
 
   public static final ClusterTopics NONE = of(List.of());
 
-  /**
-   * @param partitions how many
-   */
+  /** A topic and its partition count. */
   public record Topic(UUID id, String name, int partitions) {}
 
-  /**
-   * @param topics by name, ascending
-   */
+  /** Creates a snapshot from topics that are sorted by name. */
   public static ClusterTopics of(Collection<Topic> topics) {
     Map<UUID, Topic> byId = new LinkedHashMap<>();
     topics.forEach(topic -> byId.put(topic.id(), topic));
     return new ClusterTopics(byId);
   }
 
-  /** Null when there is no such topic. */
+  /** Returns the topic, or null. */
   Topic get(UUID id) {
     return byId.get(id);
   }

@@ -18,29 +18,27 @@ import java.util.TreeSet;
 import java.util.function.LongSupplier;
 
 /**
- * One group at its coordinator: the last entry of the log, and what was heard since.
+ * The coordinator's state for one consumer group: the committed entry, the member sessions, and
+ * pending joins, leaves and admin operations.
  *
- * <p>Owns: the members' sessions, who waits to be let in or out, what an administrator asked for,
- * and at most one proposal in flight. Whatever happens while it is, goes into the next one.
- *
- * <p>Threads: one.
+ * <p>At most one proposal is in flight. Changes that arrive meanwhile are batched into the next
+ * one. Not thread-safe.
  */
 final class ConsumerGroup {
 
   static final int MAX_MEMBERS = 1000;
 
   /**
-   * Of the names and patterns of all members together. Each entry of the group has them all, and
-   * one that is larger than a frame would never reach the other brokers.
+   * Limits the total size of all subscriptions, because a group's log entry must fit in one frame.
    */
   static final long MAX_SUBSCRIBED_CHARS = 2 << 20;
 
   private static final long RETRY_MILLIS = 100;
 
   /**
-   * An entry on its way into the log.
+   * A proposal that has not finished.
    *
-   * @param next what it makes of the group; null = it removes it
+   * @param next the proposed state, or null for a deletion
    */
   private record InFlight(
       long minEpoch, Set<String> removed, ConsumerGroupEntry next, AdminOperation.Request request) {
@@ -54,7 +52,7 @@ final class ConsumerGroup {
   private final String name;
   private final LongSupplier revisions;
 
-  /** As of the last {@link #sync}; null = not in the log. */
+  /** The committed state, or null if the group is not in the metadata log. */
   private ConsumerGroupEntry entry;
 
   private ClusterTopics topics = ClusterTopics.NONE;
@@ -67,21 +65,17 @@ final class ConsumerGroup {
   private boolean dirty;
   private long notBeforeMillis = Long.MIN_VALUE;
 
-  /** Of the last {@link #advance}: what time had changed by then was seen. */
+  /** Timeouts up to this time have been handled. */
   private long lastAdvanceMillis = Long.MIN_VALUE;
 
-  /**
-   * @param revisions numbers that no answer of any coordinator had before
-   */
+  /** Creates a group. The supplied revisions must be unique across all coordinators. */
   ConsumerGroup(String name, LongSupplier revisions) {
     this.name = name;
     this.revisions = revisions;
     this.joining = new PendingJoins(name);
   }
 
-  // ------------------------------------------------------------------------------------ the log
-
-  /** Takes what the log says now, and answers whom that concerns. */
+  /** Adopts the committed state and responds to the requests that waited for it. */
   void sync(
       ConsumerGroupEntry now, ClusterTopics clusterTopics, long nowMillis, List<Effect> effects) {
     if (!Objects.equals(topics, clusterTopics)) {
@@ -122,7 +116,6 @@ final class ConsumerGroup {
     return true;
   }
 
-  /** The proposal in flight has ended. */
   void onProposalResult(ProposalResult end, long nowMillis, List<Effect> effects) {
     InFlight ended = inFlight;
     inFlight = null;
@@ -137,8 +130,6 @@ final class ConsumerGroup {
     leaving.entrySet().removeIf(left -> completeLeave(left.getKey(), left.getValue(), effects));
     advance(nowMillis, effects);
   }
-
-  // ---------------------------------------------------------------------------------- heartbeats
 
   void onHeartbeat(
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
@@ -173,7 +164,7 @@ final class ConsumerGroup {
     advance(nowMillis, effects);
   }
 
-  /** Of all members, with what this one asks for now; 0 if it asks for nothing new. */
+  /** Returns the total subscription size with this heartbeat applied, or 0 if it is unchanged. */
   private long subscribedChars(Heartbeat heartbeat) {
     MemberEntry known = memberOrNull(heartbeat.member());
     if (known != null && known.subscription().equals(heartbeat.subscription())) {
@@ -191,7 +182,7 @@ final class ConsumerGroup {
     return all.values().stream().mapToLong(Subscription::chars).sum();
   }
 
-  /** Its removal is proposed, or it said that it leaves: nothing takes that back. */
+  /** Returns whether the member's removal can no longer be cancelled by a heartbeat. */
   private boolean isLeaving(String member) {
     return leaving.containsKey(member)
         || (inFlight != null && inFlight.removed.contains(member))
@@ -203,7 +194,7 @@ final class ConsumerGroup {
     if (waiting != null) {
       effects.add(new Effect.Respond(waiting.handle(), GroupResponses.unknownMember(name, member)));
     }
-    // An entry in flight may still bring it in.
+    // An in-flight proposal may still add the member.
     if (memberOrNull(member) != null || (waiting != null && inFlight != null)) {
       leaving.computeIfAbsent(member, m -> new ArrayList<>()).add(handle);
       dirty = true;
@@ -256,8 +247,6 @@ final class ConsumerGroup {
     dirty |= !reported.equals(member) || !heartbeat.rejected().isEmpty();
   }
 
-  // ------------------------------------------------------------------------------- administration
-
   void resetOrDelete(
       boolean removal,
       boolean force,
@@ -291,9 +280,7 @@ final class ConsumerGroup {
     adminOperation.endHold(fenceEpoch);
   }
 
-  // ---------------------------------------------------------------------------------------- steps
-
-  /** Ends sessions, answers who has waited long enough, and proposes what is due. */
+  /** Expires sessions, completes long polls and retries proposals. */
   void tick(long nowMillis, List<Effect> effects) {
     if (entry != null) {
       for (MemberEntry member : entry.members().values()) {
@@ -306,10 +293,7 @@ final class ConsumerGroup {
     advance(nowMillis, effects);
   }
 
-  /**
-   * When {@link #tick} has something to do if nothing else happens before; until then it does
-   * nothing.
-   */
+  /** Returns the next time at which {@link #tick} has work to do. */
   long dueMillis() {
     long due = dirty && inFlight == null ? notBeforeMillis : GroupCoordinator.NEVER;
     if (entry != null) {
@@ -364,13 +348,13 @@ final class ConsumerGroup {
   }
 
   /**
-   * What a member is told now. While an entry is in flight nothing new is offered that it takes
-   * away: the entry says who may hold what, and was written before the offer. The next coordinator
-   * would know nothing of it.
+   * Computes the assignment to send to a member.
    *
-   * <p>What it holds with the epoch of its target it keeps, whoever else may seem to hold it: it
-   * was given that when everybody else had released it. The entry does not say so, and the next
-   * coordinator begins with the entry.
+   * <p>A free partition is withheld if the in-flight proposal moves it elsewhere. That proposal
+   * would not record the member as an owner, so the next coordinator would assign it twice.
+   *
+   * <p>A member always keeps a partition that it holds at its target epoch. The previous owner has
+   * released it, even if the committed entry still lists it as releasing.
    */
   private Assignment assignment(MemberEntry member, Map<GroupPartition, Set<String>> holders) {
     Map<GroupPartition, Long> held = sessions.get(member.id()).held();
@@ -388,8 +372,6 @@ final class ConsumerGroup {
               : owners.size() == 1 && owners.contains(member.id());
         });
   }
-
-  // ------------------------------------------------------------------------------------ proposals
 
   private void propose(long nowMillis, List<Effect> effects) {
     dirty = false;
@@ -421,8 +403,8 @@ final class ConsumerGroup {
   }
 
   /**
-   * Then only topics have changed, which the next member's entry will say: otherwise every topic
-   * would cost an entry for every group that there ever was.
+   * An empty group defers topic changes until a member joins. Otherwise each new topic would cost
+   * one log entry per inactive group.
    */
   private boolean isWithoutMembers(Rebalance rebalance) {
     return entry != null && entry.members().isEmpty() && rebalance.next().members().isEmpty();
@@ -446,9 +428,7 @@ final class ConsumerGroup {
     return entry == null ? 0 : entry.epoch();
   }
 
-  // ---------------------------------------------------------------------------------------- views
-
-  /** Answers everybody who waits: this broker coordinates no more. */
+  /** Fails all waiting requests because this broker is no longer the coordinator. */
   void end(ErrorCode code, String text, List<Effect> effects) {
     List<RequestHandle> handles = sessions.takeParked();
     leaving.values().forEach(handles::addAll);
@@ -459,7 +439,7 @@ final class ConsumerGroup {
     joining.respondToAll(waiting -> GroupResponses.error(code, text), effects);
   }
 
-  /** Null = not in the log. */
+  /** Returns the committed state, or null. */
   ConsumerGroupEntry entry() {
     return entry;
   }
@@ -480,7 +460,7 @@ final class ConsumerGroup {
     return name;
   }
 
-  /** Nothing here that the log has not, and nobody waits. */
+  /** Returns whether this object has no state worth keeping. */
   boolean isRemovable(long nowMillis) {
     return isIdle() && !adminOperation.isHeld(nowMillis);
   }

@@ -4,17 +4,15 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.group.RemoveGroup;
 import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 
-/** What a step of the coordinator wants done, in order. */
+/** An action that the coordinator asks its runtime to perform. */
 public sealed interface Effect {
 
-  /** The answer to a request; every ticket gets exactly one. */
+  /** Sends a response. Every request gets exactly one. */
   record Respond(RequestHandle handle, Message response) implements Effect {}
 
-  /**
-   * An entry for the metadata log; its end is told with {@link GroupCoordinator#onProposalResult}.
-   */
+  /** Proposes a group's new state to the metadata log. */
   record ProposeUpdate(String group, UpdateGroup command) implements Effect {}
 
-  /** As {@link ProposeUpdate}. */
+  /** Proposes a group's deletion to the metadata log. */
   record ProposeRemoval(String group, RemoveGroup command) implements Effect {}
 }

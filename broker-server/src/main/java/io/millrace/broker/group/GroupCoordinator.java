@@ -11,30 +11,26 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * The coordinator of all groups: decides who shall own which partition, and tells the members.
+ * Manages the membership and partition assignment of all consumer groups. As in KIP-848, the broker
+ * computes a target assignment and members converge on it through heartbeats.
  *
- * <p>A state machine without clock, threads or network. Each method is one step: it takes the state
- * of the log, an event and the time, and returns what is to be done. Assignments are entries of the
- * metadata log; what is remembered beside it only says when a partition may go to its next owner,
- * and is rebuilt from heartbeats after a fail-over.
+ * <p>This is a state machine without a clock, threads or I/O. Each method takes the metadata, an
+ * event and the time, and returns the effects to perform. Target assignments are stored in the
+ * metadata log. Current ownership is soft state, rebuilt from heartbeats after a failover.
  *
- * <p>Owns: the sessions of all groups. Threads: one.
+ * <p>Not thread-safe. {@link GroupRuntime} calls it from one thread.
  */
 public final class GroupCoordinator {
 
-  /** Of {@link #dueMillis}: nothing happens by time alone. */
+  /** The due time when no timeout is pending. */
   public static final long NEVER = Long.MAX_VALUE;
 
   static final int MAX_HOLD_MILLIS = 60_000;
 
-  /** Answers of one term have so much room. */
+  /** A revision has the Raft term in its high bits and a counter in this many low bits. */
   private static final int REVISION_BITS = 36;
 
-  /**
-   * What the metadata log says.
-   *
-   * @param groups by name
-   */
+  /** The committed metadata: consumer groups by name, and topics. */
   public record View(Map<String, ConsumerGroupEntry> groups, ClusterTopics topics) {
 
     static final View EMPTY = new View(Map.of(), ClusterTopics.NONE);
@@ -45,23 +41,19 @@ public final class GroupCoordinator {
   private long revision;
   private long dueMillis = NEVER;
 
-  /**
-   * This broker coordinates from now on; every member gets a full session.
-   *
-   * @param term of its leadership, which no other coordinator has
-   */
+  /** Becomes the coordinator for a Raft term. Every member's session timeout restarts. */
   public List<Effect> started(View metadata, long term, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     revision = term << REVISION_BITS;
-    endAll(ErrorCode.NOT_READY, "another term of the coordinator begins", effects);
+    endAll(ErrorCode.NOT_READY, "The coordinator is starting a new term", effects);
     refresh(metadata, nowMillis, effects);
     return effects;
   }
 
-  /** This broker coordinates no more. */
+  /** Stops coordinating and fails all waiting requests. */
   public List<Effect> stopped() {
     List<Effect> effects = new ArrayList<>();
-    endAll(ErrorCode.NOT_LEADER, "this broker does not coordinate groups any more", effects);
+    endAll(ErrorCode.NOT_LEADER, "This broker is no longer the group coordinator", effects);
     return effects;
   }
 
@@ -72,7 +64,7 @@ public final class GroupCoordinator {
     view = View.EMPTY;
   }
 
-  /** The metadata changed. */
+  /** Handles a metadata change. */
   public List<Effect> changed(View metadata, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     refresh(metadata, nowMillis, effects);
@@ -167,12 +159,12 @@ public final class GroupCoordinator {
             handle,
             session == null || session.entry() == null
                 ? GroupResponses.error(
-                    ErrorCode.UNKNOWN_GROUP, "group " + group + " has and had no members")
+                    ErrorCode.UNKNOWN_GROUP, "Group " + group + " is unknown to the coordinator")
                 : GroupDescriber.describe(session, nowMillis)));
     return effects;
   }
 
-  /** Groups of the log, by name. */
+  /** Returns all committed groups, sorted by name. */
   public List<GroupListing> list(View metadata, long nowMillis, List<Effect> effects) {
     refresh(metadata, nowMillis, effects);
     List<GroupListing> all = new ArrayList<>();
@@ -189,7 +181,7 @@ public final class GroupCoordinator {
     return all;
   }
 
-  /** A proposal has ended; {@code now} has its entry, if it was applied. */
+  /** Handles the result of a proposal. If it was applied, the metadata already includes it. */
   public List<Effect> onProposalResult(
       View metadata, String group, ProposalResult end, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
@@ -206,17 +198,12 @@ public final class GroupCoordinator {
     dueMillis = Math.min(dueMillis, group.dueMillis());
   }
 
-  /**
-   * When to call {@link #tick}; changes with every step. May be too early, when what was due has
-   * been put off since, never too late.
-   *
-   * @return {@link #NEVER} when nothing happens by time alone
-   */
+  /** Returns when to call {@link #tick} next, or {@link #NEVER}. May be early but is never late. */
   public long dueMillis() {
     return dueMillis;
   }
 
-  /** Time has passed. Does nothing before {@link #dueMillis}. */
+  /** Handles the timeouts that are due. */
   public List<Effect> tick(View metadata, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     refresh(metadata, nowMillis, effects);

@@ -9,7 +9,7 @@ import io.millrace.protocol.message.GroupPhase;
 import io.millrace.protocol.message.GroupTopicInfo;
 import io.millrace.protocol.message.HeldPartition;
 
-/** What a coordinator tells administrators of a group. */
+/** Builds the descriptions for GROUP_DESCRIBE and GROUP_LIST. */
 final class GroupDescriber {
 
   private GroupDescriber() {}

@@ -11,14 +11,13 @@ import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.Collection;
 
-/** Builds the answers of a coordinator. */
+/** Builds the coordinator's responses. */
 final class GroupResponses {
 
   private static final int NAMED_MEMBERS = 10;
 
   private GroupResponses() {}
 
-  /** Right for every kind of request. */
   static Message error(ErrorCode code, String text) {
     return BareResponse.newBuilder()
         .setContext(ResponseContext.newBuilder().setError(Errors.info(code, text)))

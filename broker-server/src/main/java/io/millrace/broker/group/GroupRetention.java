@@ -8,20 +8,20 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * How far groups are from losing records to retention by age, at the partitions that this broker
- * leads. Threads: any; takes locks of logs.
+ * Computes how soon time-based retention may delete records that consumer groups have not
+ * processed. Thread-safe, but takes log locks.
  */
 public record GroupRetention(MetadataService metadata, PartitionLookup partitions) {
 
-  /** Age at which records of the partition go; 0 = never. */
+  /** Returns the partition's retention time, or 0 if it is unlimited. */
   public long millisOf(Partition partition) {
     TopicEntry topic = metadata.state().topic(partition.id().topicId());
     return topic == null ? 0 : topic.settings().getRetentionMillis();
   }
 
   /**
-   * The least time left of each group that has something to lose. As this broker sees it: whether
-   * it still leads is not asked.
+   * Returns the minimum time left per consumer group, over the partitions that this broker leads.
+   * Groups with no record at risk are omitted.
    */
   public Map<String, Long> leftMillis() {
     Map<String, Long> minByGroup = new TreeMap<>();

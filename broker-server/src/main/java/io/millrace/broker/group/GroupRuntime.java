@@ -1,7 +1,6 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
@@ -14,13 +13,11 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupListing;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.LeaderHint;
-import io.millrace.protocol.message.ResponseContext;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -29,30 +26,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the {@link GroupCoordinator} where this broker leads the metadata group: hands it events,
- * puts its entries into the log and gives its answers.
+ * Runs the {@link GroupCoordinator} while this broker is the metadata leader. It delivers requests,
+ * metadata changes and timeouts, and performs the resulting effects.
  *
- * <p>Owns: one thread, on which everything of the coordinator happens. It wakes for requests, for
- * changes of the metadata, and when time alone makes something due: a session ends, a long poll has
- * waited long enough, a proposal is tried again. Where this broker does not coordinate, or no group
- * has members, time makes nothing due.
- *
- * <p>Threads: any; nothing blocks. Answers are given on the coordinator's thread, exactly one for
- * each request.
- *
- * <p>Errors: NOT_LEADER with the leader, or NOT_READY while no majority confirms this one.
+ * <p>All coordinator work happens on one thread, which does not wake while idle. The public methods
+ * are thread-safe and do not block. Each request gets exactly one response: NOT_LEADER on another
+ * broker, and NOT_READY while no majority confirms the leader.
  */
 public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupRuntime.class);
 
-  /**
-   * Least time from any step to the next tick, so that many sessions and long polls that end about
-   * now take one tick and not one each.
-   */
+  /** The minimum delay before a tick, so that nearby timeouts share one wake-up. */
   static final long LEAST_PAUSE_MILLIS = 50;
 
-  /** A request, and where its answer goes. */
   private record Call(Consumer<Message> answer) implements RequestHandle {}
 
   private interface Step {
@@ -69,7 +56,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   // Guarded by submitLock.
   private boolean closed;
 
-  // The coordinator's thread only.
+  // Confined to the coordinator thread.
   private Scheduler.Scheduled nextTick;
   private long tickMillis = GroupCoordinator.NEVER;
   private long leadingTerm;
@@ -85,8 +72,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   }
 
   /**
-   * @param scheduler of the coordinator's thread, and nobody else's
-   * @param endThread called there when the last step is done
+   * Creates a runtime on a dedicated scheduler.
+   *
+   * @param endThread stops the scheduler after the last step
    */
   GroupRuntime(int localBrokerId, MetadataGroup group, Scheduler scheduler, Runnable endThread) {
     self = localBrokerId;
@@ -99,8 +87,6 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     group.addListener(this);
     metadataChanged();
   }
-
-  // ------------------------------------------------------------------------------------ requests
 
   public void heartbeat(Heartbeat heartbeat, Consumer<Message> answer) {
     submit(answer, (now, at) -> coordinator.heartbeat(now, heartbeat, new Call(answer), at));
@@ -118,9 +104,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     submit(answer, (now, at) -> coordinator.delete(now, request, new Call(answer), at));
   }
 
-  /**
-   * @param answer gets the groups of the log; null when this broker does not coordinate
-   */
+  /** Passes all groups to the callback, or null if this broker is not the coordinator. */
   public void list(Consumer<List<GroupListing>> answer) {
     boolean taken =
         execute(
@@ -147,13 +131,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               look();
               ErrorInfo refusal = refusal();
               if (refusal != null) {
-                answer.accept(error(refusal));
+                answer.accept(Errors.response(refusal));
               } else {
                 perform(step.run(view(), nowMillis()));
               }
             });
     if (!taken) {
-      answer.accept(error(Errors.info(ErrorCode.SHUTTING_DOWN, "this broker stops")));
+      answer.accept(
+          Errors.response(Errors.info(ErrorCode.SHUTTING_DOWN, "The broker is shutting down")));
     }
   }
 
@@ -163,10 +148,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       BrokerEntry broker = group.state().broker(leader);
       if (leader == 0 || leader == self || broker == null) {
         return Errors.info(
-            ErrorCode.NOT_READY,
-            "no coordinator of groups is known to broker " + self + " at this moment");
+            ErrorCode.NOT_READY, "Broker " + self + " does not know the group coordinator yet");
       }
-      return Errors.info(ErrorCode.NOT_LEADER, "broker " + leader + " coordinates groups")
+      return Errors.info(ErrorCode.NOT_LEADER, "Broker " + leader + " is the group coordinator")
           .toBuilder()
           .setLeader(
               LeaderHint.newBuilder()
@@ -178,31 +162,27 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     if (!group.isFresh()) {
       return Errors.info(
           ErrorCode.NOT_READY,
-          "no majority of the metadata voters confirms that broker "
+          "Broker "
               + self
-              + " still coordinates groups");
+              + " cannot confirm with a majority that it is still the group coordinator");
     }
+    return checkFeatureLevel();
+  }
+
+  /** Returns an error if some broker is too old for consumer groups, or else null. */
+  public ErrorInfo checkFeatureLevel() {
     int level = group.state().featureLevel();
     return level < MetadataState.GROUPS_FEATURE_LEVEL
         ? Errors.info(
             ErrorCode.NOT_READY,
-            "the cluster is at feature level "
+            "The cluster is at feature level "
                 + level
-                + ", groups need "
+                + ", but consumer groups need "
                 + MetadataState.GROUPS_FEATURE_LEVEL
-                + ": upgrade all brokers")
+                + ". Upgrade all brokers")
         : null;
   }
 
-  private static Message error(ErrorInfo error) {
-    return BareResponse.newBuilder()
-        .setContext(ResponseContext.newBuilder().setError(error))
-        .build();
-  }
-
-  // ---------------------------------------------------------------------- the coordinator's thread
-
-  /** FSM thread of the metadata group, or any. */
   @Override
   public void metadataChanged() {
     if (looking.compareAndSet(false, true)) {
@@ -214,14 +194,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     }
   }
 
-  /** Learns of leadership and of new entries. */
+  /** Passes leadership and metadata changes to the coordinator. */
   private void look() {
     long term = group.readyTerm();
     if (term != leadingTerm) {
       boolean led = leadingTerm != 0;
       leadingTerm = term;
       if (term != 0) {
-        LOG.info("broker {} coordinates groups in term {}", self, term);
+        LOG.info("Broker {} is the group coordinator in term {}", self, term);
         perform(coordinator.started(view(), term, nowMillis()));
       } else if (led) {
         perform(coordinator.stopped());
@@ -271,24 +251,23 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     }
   }
 
-  /** A receiver that throws must not keep the others from their answers. */
+  /** Isolates a failing callback, so that the remaining effects are still performed. */
   private static void give(Consumer<Message> receiver, Message response) {
     try {
       receiver.accept(response);
     } catch (RuntimeException e) {
-      LOG.error("could not hand over the answer to a group's request", e);
+      LOG.error("Failed to send a consumer group response", e);
     }
   }
 
   /**
-   * In this term or not at all, so not through {@link MetadataService}, which tries again later and
-   * elsewhere: what an entry says of who may hold what is true only as long as this coordinator
-   * makes all offers.
+   * Proposes in the current term only. The entry's ownership data is valid only while this
+   * coordinator makes all assignments, so it must not be retried at another leader.
    */
   private void propose(String name, MetadataCommand command) {
     long term = leadingTerm;
     if (group.state().featureLevel() < MetadataState.GROUPS_FEATURE_LEVEL) {
-      // Brokers that do not know the entry would stop.
+      // Older brokers would stop at the unknown entry type.
       ProposalResult early =
           ProposalResult.failed(Errors.info(ErrorCode.NOT_READY, "feature level too low"));
       execute(() -> proposalEnded(term, name, early));
@@ -301,7 +280,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               ProposalResult end =
                   failure != null
                       ? ProposalResult.failed(
-                          Errors.info(ErrorCode.OUTCOME_UNKNOWN, "the entry failed: " + failure))
+                          Errors.info(
+                              ErrorCode.OUTCOME_UNKNOWN, "The group update failed: " + failure))
                       : end(outcome);
               execute(() -> proposalEnded(term, name, end));
             });
@@ -312,7 +292,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       ErrorCode code =
           failed.failure().certainlyNotAppended() ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN;
       return ProposalResult.failed(
-          Errors.info(code, "the entry of the group failed: " + failed.failure().reason()));
+          Errors.info(code, "The group update failed: " + failed.failure().reason()));
     }
     MetadataResult result = ((ProposalOutcome.Applied) outcome).result();
     ErrorCode code = MetadataResults.code(result);
@@ -326,7 +306,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   private void proposalEnded(long term, String name, ProposalResult end) {
     look();
-    // Of an older term: the sessions that waited for it are gone, and their successors propose.
+    // The sessions of an earlier term no longer exist.
     if (term == leadingTerm) {
       perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
     }
@@ -336,11 +316,11 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     return scheduler.nowMillis();
   }
 
-  /** False = too late, the task will not run. */
+  /** Queues a task for the coordinator thread, or returns false after {@link #close}. */
   private boolean execute(Runnable task) {
     synchronized (submitLock) {
       if (closed) {
-        LOG.debug("a step of the coordinator comes too late: the broker stops");
+        LOG.debug("Dropping a group coordinator task during shutdown");
         return false;
       }
       scheduler.schedule(0, () -> step(task));
@@ -348,21 +328,20 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     }
   }
 
-  /** A fault in one step must not end the ticks, or all groups would stand still. */
+  /** Runs a task and schedules the next tick, even if the task fails. */
   private void step(Runnable task) {
     long dueMillis = scheduler.nowMillis();
     try {
       task.run();
       dueMillis = coordinator.dueMillis();
     } catch (RuntimeException e) {
-      LOG.error("a step of the coordinator of groups failed", e);
+      LOG.error("A group coordinator task failed", e);
     } finally {
-      // After a fault soon: the step may have left undone what is due.
       tickAt(dueMillis);
     }
   }
 
-  /** An earlier tick stays: it does what is due by then, and finds out what comes next. */
+  /** Schedules a tick, unless an earlier one is already scheduled. */
   private void tickAt(long dueMillis) {
     if (dueMillis == GroupCoordinator.NEVER) {
       cancelTick();
@@ -385,14 +364,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     }
   }
 
-  /** Answers everybody who waits. */
+  /** Fails all waiting requests and stops the coordinator thread. */
   @Override
   public void close() {
     group.removeListener(this);
     synchronized (submitLock) {
       if (!closed) {
         closed = true;
-        // All steps that were taken before it come first, so that each request has its answer.
+        // Queued tasks run first, so every accepted request gets a response.
         scheduler.schedule(0, this::lastStep);
       }
     }

@@ -19,11 +19,11 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * One heartbeat, checked.
+ * A validated GROUP_HEARTBEAT request.
  *
- * @param held with the epochs of the claims
- * @param rejected with the fences that refused a claim
- * @param host where it came from
+ * @param held the member's partitions and their claim epochs
+ * @param rejected the partitions whose claim was rejected, and their fence epochs
+ * @param host the sender's address
  */
 public record Heartbeat(
     String group,
@@ -50,7 +50,7 @@ public record Heartbeat(
   static final int MAX_NOTES = 16;
   static final int MAX_NOTE_CHARS = 256;
 
-  /** A longer wait would let the session end while its holder waits as it was told to. */
+  /** Limits the long poll, so that a session cannot expire while its heartbeat waits. */
   private static final int HEARTBEATS_PER_SESSION = 3;
 
   /** Why a heartbeat is refused; null = it is fine. */
@@ -160,7 +160,7 @@ public record Heartbeat(
     return Errors.info(ErrorCode.MALFORMED_REQUEST, text);
   }
 
-  /** Of a request that is not refused. */
+  /** Converts a request that has passed {@link #validate}. */
   public static Heartbeat of(GroupHeartbeatRequest request, String host) {
     int session =
         request.getSessionTimeoutMillis() == 0
@@ -198,7 +198,7 @@ public record Heartbeat(
         host);
   }
 
-  /** What the log should have of this member, without partitions. */
+  /** Returns the member's replicated state with the given partitions. */
   MemberEntry toMember(
       NavigableMap<GroupPartition, Long> target, NavigableMap<GroupPartition, Long> releasing) {
     return new MemberEntry(

@@ -9,18 +9,15 @@ import java.util.TreeMap;
 import java.util.function.LongSupplier;
 
 /**
- * What a coordinator knows of one member beside the log: gone when another broker coordinates, and
- * rebuilt from the next heartbeat.
+ * The coordinator's soft state for one member.
  *
- * <p>Owns: what the member may hold. That is what its last heartbeat listed, and what it was
- * offered in answers of which it has not said yet that it took them over: such an answer may be on
- * its way, lost, or acted upon.
- *
- * <p>Threads: one.
+ * <p>It tracks the partitions that the member may own: those in its last heartbeat, plus those
+ * offered in responses that it has not acknowledged. Such a response may have been lost or may
+ * already be in use. Not thread-safe.
  */
 final class MemberSession {
 
-  /** A heartbeat that waits for its answer. */
+  /** A heartbeat in a long poll. */
   record Parked(RequestHandle handle, long revision, long untilMillis) {}
 
   private Heartbeat last;
@@ -29,20 +26,20 @@ final class MemberSession {
   private final Map<GroupPartition, Long> offered = new TreeMap<>();
   private final Map<GroupPartition, Long> releasingSince = new HashMap<>();
 
-  /** Of the last answer; 0 = there was none. */
+  /** The revision of the last response, or 0. */
   private long revision;
 
   private long sentHash;
   private Parked parked;
 
-  /** A member that this coordinator has let in: it holds what its heartbeat says. */
+  /** Creates the session of a member that joined through this coordinator. */
   static MemberSession joined(long nowMillis) {
     MemberSession session = new MemberSession();
     session.lastHeartbeatMillis = nowMillis;
     return session;
   }
 
-  /** A member from the log, of which nothing was heard here: it may hold all that it was given. */
+  /** Creates a session after a failover, assuming that the member owns all of its partitions. */
   static MemberSession inherited(MemberEntry entry, long nowMillis) {
     MemberSession session = joined(nowMillis);
     session.offered.putAll(entry.releasing());
@@ -50,7 +47,7 @@ final class MemberSession {
     return session;
   }
 
-  /** Takes a heartbeat. What it lists is all that is held once it took over the last answer. */
+  /** Records a heartbeat. If it acknowledges the last response, its partition list is complete. */
   void onHeartbeat(Heartbeat heartbeat, long nowMillis) {
     last = heartbeat;
     lastHeartbeatMillis = nowMillis;
@@ -64,7 +61,7 @@ final class MemberSession {
     parked = new Parked(handle, last.revision(), untilMillis);
   }
 
-  /** Null when none waits; it waits no more. */
+  /** Removes and returns the parked heartbeat, or returns null. */
   Parked takeParked() {
     Parked taken = parked;
     parked = null;
@@ -80,10 +77,9 @@ final class MemberSession {
   }
 
   /**
-   * When time alone next changes something: the parked heartbeat has waited long enough, or a
-   * partition counts as released.
+   * Returns when the long poll or the next release timeout expires.
    *
-   * @param lastAdvanceMillis when that was looked at last: what was due by then is done
+   * @param lastAdvanceMillis release timeouts up to this time have been handled
    */
   long dueMillis(MemberEntry entry, long lastAdvanceMillis) {
     long due = parked == null ? GroupCoordinator.NEVER : parked.untilMillis;
@@ -103,11 +99,10 @@ final class MemberSession {
   }
 
   /**
-   * The member is being told this.
+   * Records that an assignment is being sent, and returns its revision.
    *
-   * @param next a number that no answer ever had: an assignment that comes back later is another
-   *     one, or a heartbeat from before would seem to confirm what came in between
-   * @return the revision of the answer
+   * @param next supplies unique revisions. A repeated assignment gets a new one, or an old
+   *     heartbeat could appear to acknowledge the assignments in between.
    */
   long onAssignmentSent(Assignment assignment, LongSupplier next) {
     if (revision == 0 || sentHash != assignment.hash()) {
@@ -123,7 +118,7 @@ final class MemberSession {
     return revision;
   }
 
-  /** Notes since when the member releases what is not its target any more. */
+  /** Starts the release timeout of each newly revoked partition. */
   void trackRevocations(MemberEntry entry, long nowMillis) {
     Map<GroupPartition, Long> releasing = mayHold();
     releasing.keySet().removeAll(entry.target().keySet());
@@ -131,7 +126,7 @@ final class MemberSession {
     releasing.keySet().forEach(partition -> releasingSince.putIfAbsent(partition, nowMillis));
   }
 
-  /** With the epochs of the claims; without what it takes too long to release. */
+  /** Returns the possibly owned partitions and claim epochs, except after a release timeout. */
   Map<GroupPartition, Long> ownedPartitions(MemberEntry entry, long nowMillis) {
     Map<GroupPartition, Long> all = mayHold();
     if (entry.releaseMillis() > 0) {
@@ -151,7 +146,7 @@ final class MemberSession {
     return all;
   }
 
-  /** Null until it was heard here. */
+  /** Returns the last heartbeat, or null if this coordinator has received none. */
   Heartbeat last() {
     return last;
   }
@@ -160,7 +155,6 @@ final class MemberSession {
     return held;
   }
 
-  /** When the session of a member that is silent from now on ends. */
   long expiryMillis(MemberEntry entry) {
     return lastHeartbeatMillis + entry.sessionMillis();
   }

@@ -13,25 +13,21 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.BiFunction;
 
-/**
- * The sessions of the members of one group: one for each member of its entry in the log.
- *
- * <p>Threads: one.
- */
+/** The sessions of a consumer group, one per committed member. Not thread-safe. */
 final class MemberSessions {
 
   private final Map<String, MemberSession> sessions = new TreeMap<>();
 
-  /** Null when it is no member. */
+  /** Returns the member's session, or null. */
   MemberSession get(String member) {
     return sessions.get(member);
   }
 
   /**
-   * The sessions of those that are members no more end, with an answer to who waits.
+   * Removes the sessions of former members and fails their parked heartbeats.
    *
-   * @param entry null = the group is not in the log
-   * @param nonMemberError what a member is answered that is none, given its last heartbeat, or null
+   * @param entry the committed state, or null if the group was deleted
+   * @param nonMemberError builds the response from a member's id and last heartbeat
    */
   void removeOthers(
       ConsumerGroupEntry entry,
@@ -55,7 +51,7 @@ final class MemberSessions {
             });
   }
 
-  /** Members without a session get one: those that joined here, or at an earlier coordinator. */
+  /** Creates sessions for members that just joined or were inherited from another coordinator. */
   void addNew(ConsumerGroupEntry entry, PendingJoins joining, long nowMillis) {
     for (MemberEntry member : entry.members().values()) {
       if (sessions.containsKey(member.id())) {
@@ -73,7 +69,7 @@ final class MemberSessions {
     }
   }
 
-  /** Who may hold what now. */
+  /** Returns the possible owners of each partition. */
   Map<GroupPartition, Set<String>> holders(ConsumerGroupEntry entry, long nowMillis) {
     Map<GroupPartition, Set<String>> holders = new HashMap<>();
     for (MemberEntry member : entry.members().values()) {
@@ -86,7 +82,7 @@ final class MemberSessions {
     return holders;
   }
 
-  /** Of all heartbeats that wait for an answer; they wait no more. */
+  /** Removes and returns all parked heartbeats. */
   List<RequestHandle> takeParked() {
     List<RequestHandle> handles = new ArrayList<>();
     for (MemberSession session : sessions.values()) {

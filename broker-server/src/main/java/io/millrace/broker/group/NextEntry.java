@@ -17,21 +17,23 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * Makes the entry that follows from a group, from who came and went, and from the topics. Pure.
+ * Computes a consumer group's next target assignment and claim epochs.
  *
- * <p>A partition that stays with its member keeps its claim epoch, so its owner goes on without a
- * new claim; every other one gets the epoch of the new entry, written as 0 until the log gives it.
+ * <p>A partition that stays with its member keeps its claim epoch, so processing continues without
+ * a new claim. Other partitions get the new group epoch, written as 0 until the entry is applied.
  */
 final class NextEntry {
 
   private static final long EPOCH_OF_THE_ENTRY = 0;
 
   /**
-   * @param current null = no such group yet
-   * @param members as they shall be from now on; those that stay with their present target
-   * @param successors static members: id of the old life, and of the new one
-   * @param ownedPartitions what each member may hold now, with the epochs of the claims
-   * @param rejected claims of the present targets that a fence above them refused, by member
+   * The input of the computation.
+   *
+   * @param current the committed state, or null for a new group
+   * @param members the new membership
+   * @param successors maps the old member id of a restarted static member to its new one
+   * @param ownedPartitions the possibly owned partitions and claim epochs, by member
+   * @param rejected the fence epochs of rejected claims, by member
    */
   record Input(
       String name,
@@ -85,7 +87,7 @@ final class NextEntry {
     return fence != null && fence >= given ? EPOCH_OF_THE_ENTRY : given;
   }
 
-  /** What most members ask for; sticky among equals, and without any. */
+  /** Returns the assignor that most members prefer. Sticky wins a tie. */
   private static Assignor assignor(Input input) {
     Map<Assignor, Integer> votes = new EnumMap<>(Assignor.class);
     input.members.forEach(
@@ -100,8 +102,8 @@ final class NextEntry {
   }
 
   /**
-   * Topics ever subscribed to that still exist. One that was wanted before it was there begins with
-   * no partitions: all of them start at their beginning.
+   * Returns the partition count of each topic at subscription time. A topic that was created later
+   * has the count 0, so all of its partitions are consumed from the beginning.
    */
   private static NavigableMap<UUID, Integer> topics(Input input) {
     NavigableMap<UUID, Integer> topics = new TreeMap<>();
@@ -133,7 +135,7 @@ final class NextEntry {
     return byId;
   }
 
-  /** True if the entry says something new: what members still hold alone needs no entry. */
+  /** Returns whether the states differ in more than the partitions that are being released. */
   static boolean differs(ConsumerGroupEntry current, ConsumerGroupEntry next) {
     if (current == null) {
       return true;

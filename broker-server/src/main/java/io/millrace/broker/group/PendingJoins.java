@@ -10,11 +10,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Function;
 
-/**
- * Who waits to be let into one group, in the order of coming.
- *
- * <p>Owns: their newest heartbeats and the tickets of these. Threads: one.
- */
+/** The joins that wait for a consumer group's next log entry, in arrival order. Not thread-safe. */
 final class PendingJoins {
 
   record Waiting(Heartbeat heartbeat, RequestHandle handle) {}
@@ -38,7 +34,7 @@ final class PendingJoins {
     return waiting.containsKey(member);
   }
 
-  /** By name. */
+  /** Returns a sorted copy of the member ids. */
   Set<String> members() {
     return new TreeSet<>(waiting.keySet());
   }
@@ -47,7 +43,7 @@ final class PendingJoins {
     return waiting.values();
   }
 
-  /** Of two that join with one instance id the later one counts. */
+  /** Adds a join, and fences an earlier one with the same instance id. */
   void add(Heartbeat newest, RequestHandle handle, List<Effect> out) {
     waiting.put(newest.member(), new Waiting(newest, handle));
     if (newest.instance().isEmpty()) {
@@ -69,23 +65,21 @@ final class PendingJoins {
             });
   }
 
-  /** One that waits already was heard again; the older heartbeat is answered. */
+  /** Replaces a waiting member's heartbeat and responds to the older one. */
   void replace(Heartbeat heartbeat, RequestHandle handle, List<Effect> out) {
     Waiting older = waiting.put(heartbeat.member(), new Waiting(heartbeat, handle));
     out.add(
         new Effect.Respond(
             older.handle,
             GroupResponses.error(
-                ErrorCode.NOT_READY,
-                "a newer heartbeat of member " + heartbeat.member() + " has come")));
+                ErrorCode.NOT_READY, "Member " + heartbeat.member() + " sent a newer heartbeat")));
   }
 
-  /** It waits no more; null = it did not. */
+  /** Removes and returns a member's join, or returns null. */
   Waiting remove(String member) {
     return waiting.remove(member);
   }
 
-  /** Nobody waits any more. */
   void respondToAll(Function<Waiting, Message> response, List<Effect> out) {
     waiting
         .values()

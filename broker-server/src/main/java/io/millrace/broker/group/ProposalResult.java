@@ -3,11 +3,11 @@ package io.millrace.broker.group;
 import io.millrace.protocol.message.ErrorInfo;
 
 /**
- * How a proposal to the metadata log ended.
+ * The result of a proposal to the metadata log.
  *
- * @param index of the entry that took effect, 0 = none did, as far as is known
- * @param stale the entry is in the log and changed nothing: another one came before it
- * @param error with neither
+ * @param index the index of the applied entry, or 0
+ * @param stale whether the entry was ignored because the group epoch had changed
+ * @param error set if the proposal is neither applied nor stale
  */
 public record ProposalResult(long index, boolean stale, ErrorInfo error) {
 

@@ -12,18 +12,19 @@ import java.util.TreeSet;
 import java.util.function.Function;
 
 /**
- * What the next entry of a group shall be.
+ * The next state of a consumer group after members joined, left or changed.
  *
- * @param minEpoch least epoch that it may get: above every fence that refused a present claim
- * @param removed members that are not in it any more
+ * @param minEpoch a lower bound for the new epoch, above every fence that rejected a claim
+ * @param removed the members that leave the group
  */
 record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
 
   /**
-   * @param entry of the log now; null = none
-   * @param leaving members that shall not be in the next one
-   * @param sessions by member, one for each of the entry
-   * @param joining in the order of coming
+   * Computes the next state.
+   *
+   * @param entry the committed state, or null for a new group
+   * @param sessions returns the session of each committed member
+   * @param joining the pending joins, in arrival order
    */
   static Rebalance of(
       String group,
@@ -58,7 +59,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     for (PendingJoins.Waiting waiting : joining) {
       Heartbeat heartbeat = waiting.heartbeat();
       if (entry != null && entry.members().containsKey(heartbeat.member())) {
-        // Its former life goes with this entry; it joins with the next, under new epochs.
+        // This entry removes the member. It rejoins with the next entry, under new epochs.
         continue;
       }
       MemberEntry older = entry == null ? null : entry.byInstance(heartbeat.instance());
@@ -82,7 +83,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     return entry == null ? 0 : entry.epoch() + 1;
   }
 
-  /** False when it would say nothing new. */
+  /** Returns whether the new state needs a log entry. */
   boolean changes(ConsumerGroupEntry entry) {
     boolean nothingThere = entry == null && next.members().isEmpty();
     return !nothingThere && NextEntry.differs(entry, next);

@@ -1,4 +1,4 @@
 package io.millrace.broker.group;
 
-/** Stands for one request until its answer; means something to whoever made it only. */
+/** Identifies a request until its response is sent. Opaque to the coordinator. */
 public interface RequestHandle {}

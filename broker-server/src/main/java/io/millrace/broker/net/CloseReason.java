@@ -2,36 +2,27 @@ package io.millrace.broker.net;
 
 import java.util.Locale;
 
-/** Why the broker itself closed a connection; each is a counter {@code net.closed.<name>}. */
+/** The reason why the broker closed a connection, counted as {@code net.closed.<name>}. */
 public enum CloseReason {
-  /** Bytes that are no frame: another protocol, or a broken client. */
+  /** The bytes are not a Millrace frame. */
   GARBAGE,
-  /** A frame of a version that is not spoken here. */
   UNSUPPORTED_VERSION,
-  /** A length over the limit of the connection. */
   FRAME_TOO_LARGE,
-  /** A frame whose fields contradict each other, or one with the response flag. */
+  /** A frame has inconsistent fields or the response flag. */
   MALFORMED_FRAME,
-  /**
-   * A request that needs a handshake first, a request between brokers from a client, or a broker
-   * without the right proof or certificate.
-   */
+  /** The handshake was skipped or failed, or a client sent an inter-broker request. */
   UNAUTHENTICATED,
-  /** The TLS handshake failed, or what was said inside TLS was no TLS. */
+  /** A TLS handshake or record was invalid. */
   TLS,
-  /** HELLO, PEER_HELLO or PEER_PROOF was refused for another reason. */
+  /** The handshake was rejected for a reason other than authentication. */
   REJECTED,
-  /** More connections than max.connections. */
   TOO_MANY_CONNECTIONS,
-  /** No handshake in time. */
   HANDSHAKE_TIMEOUT,
-  /** Half a frame, and its rest stood still or trickled for too long. */
+  /** The rest of a frame arrived too slowly. */
   STALLED_REQUEST,
-  /** Responses that the other side does not take, or too slowly. */
+  /** The remote side read its responses too slowly. */
   STALLED_RESPONSE,
-  /** Reading or writing failed. */
   IO_ERROR,
-  /** The broker stops. */
   SHUTDOWN;
 
   String counterName() {

@@ -1,27 +1,25 @@
 package io.millrace.broker.net;
 
+import io.millrace.broker.common.ByteBudget;
 import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * Memory for frames that are being received. A connection reserves the whole frame before it reads
- * on, so frames that have begun always come to their end; reserving piece by piece could leave
- * every connection with half a frame and no budget for the other half.
+ * A memory budget for partly received frames, with first-come-first-served waiting.
  *
- * <p>Owns: the queue of connections that wait, first come first served; each waits with at most one
- * frame. Threads: any; a grant that had to wait is announced on the thread that released.
+ * <p>A connection reserves a whole frame at once. Incremental reservations could deadlock, with
+ * every connection holding half a frame. Thread-safe.
  */
 final class FrameBudget {
 
-  private final long limit;
+  private final ByteBudget budget;
   private final Deque<Grant> waiting = new ArrayDeque<>();
-  private long used;
 
   FrameBudget(long limit) {
-    this.limit = limit;
+    this.budget = new ByteBudget(limit);
   }
 
-  /** One reservation; {@link #release} gives it back, or leaves the queue. */
+  /** A reservation that is granted or waiting. */
   final class Grant {
 
     private final long bytes;
@@ -39,7 +37,7 @@ final class FrameBudget {
       }
     }
 
-    /** Idempotent. */
+    /** Frees the bytes or stops waiting. Idempotent. */
     void release() {
       FrameBudget.this.release(this);
     }
@@ -52,15 +50,13 @@ final class FrameBudget {
   }
 
   /**
-   * Reserves, or queues up.
+   * Reserves bytes now, or queues the reservation.
    *
-   * @param bytes at most the limit: larger frames were refused by their length
-   * @param onGranted called once, only when the answer is a grant that waits
+   * @param onGranted runs only for a queued reservation, on the thread that freed the memory
    */
   synchronized Grant reserve(long bytes, Runnable onGranted) {
-    Grant grant = new Grant(Math.min(bytes, limit), onGranted);
-    if (waiting.isEmpty() && used + grant.bytes <= limit) {
-      used += grant.bytes;
+    Grant grant = new Grant(Math.min(bytes, limit()), onGranted);
+    if (waiting.isEmpty() && budget.tryAcquire(grant.bytes)) {
       grant.state = State.GRANTED;
     } else {
       waiting.add(grant);
@@ -72,16 +68,15 @@ final class FrameBudget {
     Deque<Grant> granted = new ArrayDeque<>();
     synchronized (this) {
       switch (released.state) {
-        case GRANTED -> used -= released.bytes;
+        case GRANTED -> budget.release(released.bytes);
         case WAITING -> waiting.remove(released);
         case RELEASED -> {
           return;
         }
       }
       released.state = State.RELEASED;
-      while (!waiting.isEmpty() && used + waiting.peek().bytes <= limit) {
+      while (!waiting.isEmpty() && budget.tryAcquire(waiting.peek().bytes)) {
         Grant next = waiting.poll();
-        used += next.bytes;
         next.state = State.GRANTED;
         granted.add(next);
       }
@@ -90,11 +85,11 @@ final class FrameBudget {
   }
 
   synchronized long used() {
-    return used;
+    return budget.used();
   }
 
   long limit() {
-    return limit;
+    return budget.limit();
   }
 
   synchronized int waitingCount() {

@@ -8,16 +8,13 @@ import io.netty.channel.ChannelHandlerContext;
 import io.netty.util.ReferenceCountUtil;
 
 /**
- * Stands in front of the frame decoder: a connection that has begun a large frame is read on only
- * after the frame's memory was reserved in the budget of the broker. Small frames need no
- * reservation; they are bounded by the number of connections. Brokers have a budget of their own,
- * so that clients cannot hold up replication.
+ * Pauses a connection until the memory for its current frame is reserved.
  *
- * <p>Owns: the reservation of the frame being received. Threads: the event loop.
+ * <p>Small frames need no reservation, because the connection limit bounds them. Brokers have a
+ * separate budget, so clients cannot delay replication. Runs on the event loop.
  */
 final class InboundGate extends ChannelDuplexHandler {
 
-  /** Frames up to this size are received without a reservation. */
   static final int SMALL_FRAME_BYTES = 64 * 1024;
 
   private final NettyConnection connection;
@@ -53,17 +50,14 @@ final class InboundGate extends ChannelDuplexHandler {
     int pending = decoder.pendingFrameBytes();
     connection.received(bytes, pending > 0);
     if (grant != null && pending != before) {
-      releaseGrant(); // That frame is complete; another one may have begun.
+      releaseGrant(); // The reserved frame is complete.
     }
     if (grant == null && pending > SMALL_FRAME_BYTES) {
       reserve(pending);
     }
   }
 
-  /**
-   * Netty's decoder asks for more by itself while it has no whole message, also when automatic
-   * reading is off; that must not get past a pause.
-   */
+  /** Blocks reads while paused. Netty's decoder requests them even with auto-read disabled. */
   @Override
   public void read(ChannelHandlerContext ctx) {
     if (!connection.isPaused()) {

@@ -1,10 +1,11 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.security.PeerTls;
 import io.millrace.broker.security.PeerTranscript;
-import io.millrace.protocol.message.PeerChannel;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.EventLoopGroup;
@@ -16,27 +17,22 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 
 /**
- * State of one accepted connection: how far its handshake is, why it is not read at the moment,
- * what it still has to take.
+ * An accepted connection: its handshake state, backpressure and timeouts.
  *
- * <p>Back-pressure: the socket is not read while one of the pause reasons holds: too many
- * unanswered requests, too many response bytes not taken (of this connection, or of all while this
- * one has some), no budget for the frame that has begun, or the move to the peers' event loops.
+ * <p>The socket is not read while any pause reason applies: too many in-flight requests, too many
+ * unsent response bytes, no memory for the current frame, or a move to the peer event loops.
  *
- * <p>Threads: its event loop, except where stated. Moving to another event loop: nothing is read
- * and nothing written from {@link #acceptPeer} until the channel is registered there.
+ * <p>Methods run on the channel's event loop unless noted otherwise.
  */
 final class NettyConnection implements Connection, ResponseWriter.Listener {
 
-  // Pause reasons, bits.
+  // Bits of pauseReasons.
   static final int OUTPUT = 1;
   static final int REQUESTS = 2;
   static final int FRAME_BUDGET = 4;
   static final int MOVING = 8;
 
-  /**
-   * After the last response the other side may still be sending; reading it keeps TCP from reset.
-   */
+  /** How long to discard input after the final response. Unread input would cause a TCP reset. */
   private static final int LINGER_MILLIS = 1_000;
 
   private static final int LAST_RESPONSE_MILLIS = 5_000;
@@ -44,7 +40,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private final Channel channel;
   private final NetworkConfig config;
   private final NetworkCounters counters;
-  private final NetworkBudget outBudget;
+  private final ByteBudget outBudget;
   private final EventLoopGroup peerLoops;
   private final ResponseWriter writer;
   private final StallDetector received = new StallDetector();
@@ -62,14 +58,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private Set<Runnable> closeActions = new HashSet<>();
   private PeerTranscript challenge;
 
-  /**
-   * @param overLimit there are enough connections: answer a client's HELLO with a refusal
-   */
+  /** Creates a connection. If {@code overLimit} is set, only a broker may use it. */
   NettyConnection(
       Channel channel,
       NetworkConfig config,
       NetworkCounters counters,
-      NetworkBudget outBudget,
+      ByteBudget outBudget,
       EventLoopGroup peerLoops,
       NetworkFaults faults,
       boolean overLimit) {
@@ -84,8 +78,6 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     this.writer = new ResponseWriter(channel, outBudget, counters, this);
     channel.closeFuture().addListener(closed -> runCloseActions());
   }
-
-  // -------------------------------------------------------------------------- as handlers see it
 
   @Override
   public String remote() {
@@ -103,7 +95,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   @Override
-  public void acceptClient(String clientName) {
+  public void acceptClient() {
     if (role == Role.NEW) {
       role = Role.CLIENT;
     }
@@ -129,12 +121,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   @Override
-  public void acceptPeer(int brokerId, PeerChannel peerChannel) {
+  public void acceptPeer(int brokerId) {
     peerBrokerId = brokerId;
     role = Role.PEER;
     writer.hold();
     pause(MOVING);
-    // Not from inside a read: the decoder may still hold bytes for this event loop.
+    // Defer the move until the current read ends, because the decoder may still hold bytes.
     channel.eventLoop().execute(this::moveToPeerLoop);
   }
 
@@ -189,12 +181,10 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       try {
         action.run();
       } catch (RuntimeException fault) {
-        counters.errors.record("an action at the close of a connection", fault);
+        counters.errors.record("Connection close action", fault);
       }
     }
   }
-
-  // ------------------------------------------------------------------------------------- requests
 
   Channel channel() {
     return channel;
@@ -208,12 +198,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     return overLimit;
   }
 
-  /** Frames before the handshake are small; asked by the decoder for each frame. */
+  /** Returns the current frame size limit, which is small until the handshake completes. */
   int maxFrameBytes() {
     return role.isAdmitted() ? config.maxFrameBytes() : NetworkConfig.HANDSHAKE_FRAME_BYTES;
   }
 
-  /** A request goes to its handler. Peers bound their own windows and are not counted. */
+  /** Counts a request. Peers are never paused, because they limit their own in-flight requests. */
   void requestStarted() {
     received.begin(System.nanoTime());
     inFlightRequests++;
@@ -222,17 +212,16 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  /** A client has a request unanswered, or an answer that it has not taken; any thread. */
+  /** Returns whether a client is still waiting for a response. Thread-safe. */
   boolean hasPendingClientWork() {
     return role != Role.PEER && (inFlightRequests > 0 || writer.pendingBytes() > 0);
   }
 
-  /** Requests without an answer; any thread. */
   int inFlightRequests() {
     return inFlightRequests;
   }
 
-  /** Any thread. Takes over the response; a commanded fault can swallow it. */
+  /** Queues a response and takes ownership of it. Thread-safe. */
   void send(OutboundResponse response) {
     if (role == Role.PEER && faults.dropsTo(peerBrokerId)) {
       response.discard();
@@ -241,11 +230,11 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
     writer.send(response);
     if (channel.eventLoop().inEventLoop()) {
-      pendingChanged(); // Before the next request of the same read is looked at.
+      pendingChanged(); // Apply backpressure before the next buffered request is dispatched.
     }
   }
 
-  /** A request has no answer; any thread. */
+  /** Completes a one-way request. Thread-safe. */
   void completeWithoutResponse() {
     runOnEventLoop(this::responseSent);
   }
@@ -257,8 +246,6 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       resume(REQUESTS);
     }
   }
-
-  // ------------------------------------------------------------------------------- back-pressure
 
   void pause(int reason) {
     if ((pauseReasons & reason) == 0 && !closing) {
@@ -278,7 +265,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  /** The frame that waited for memory may be read on; any thread. */
+  /** Resumes reading after a frame's memory was granted. Thread-safe. */
   void frameGranted() {
     runOnEventLoop(() -> resume(FRAME_BUDGET));
   }
@@ -287,14 +274,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     try {
       channel.eventLoop().execute(task);
     } catch (RejectedExecutionException stopped) {
-      channel.close(); // The event loops ended, and the channel with them.
+      channel.close(); // The server has shut down.
     }
   }
 
   @Override
   public void pendingChanged() {
     long pending = writer.pendingBytes();
-    boolean overBudget = outBudget.isOver();
+    boolean overBudget = outBudget.available() < 0;
     if (pending >= config.outBytesPerConnection() || overBudget && pending > 0) {
       pause(OUTPUT);
     } else if (pending <= config.outBytesPerConnection() / 2) {
@@ -310,9 +297,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     return writer.pendingBytes();
   }
 
-  // ------------------------------------------------------------------------------------ its end
-
-  /** After each read: whether half a frame is waiting for its rest. */
+  /** Records a socket read for stall detection. */
   void received(int bytes, boolean partialFrame) {
     long now = System.nanoTime();
     if (receiving) {
@@ -323,7 +308,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     receiving = partialFrame;
   }
 
-  /** Called about once a second by another thread; closes what is overdue. */
+  /** Closes the connection if it has timed out. Called periodically by the accept thread. */
   void checkTimeouts(long nowNanos) {
     if (closing) {
       return;
@@ -339,21 +324,20 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  /** The connection answers its last response, or is closed; what still arrives is dropped. */
   boolean isClosing() {
     return closing;
   }
 
-  /** Sends a last response and closes; nothing that arrives from now on is looked at. */
+  /** Sends a final response and closes the connection. Further input is discarded. */
   void closeAfter(OutboundResponse response) {
     closing = true;
     send(response);
     runOnEventLoop(
         () -> {
-          // Read on, into the void: a reset would overtake the response.
+          // Keep reading, because a TCP reset could overtake the response.
           pauseReasons = 0;
           channel.config().setAutoRead(true);
-          // The other side may never take the response.
+          // The remote side may never read the response.
           closeLater(LAST_RESPONSE_MILLIS);
         });
   }
@@ -373,7 +357,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  /** Closes at once; any thread. */
+  /** Closes immediately. Thread-safe. */
   void close(CloseReason reason) {
     if (!closing) {
       closing = true;
@@ -384,6 +368,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   @Override
   public void writeFailed(Throwable cause) {
+    FatalErrorHandler.reportIfError(cause);
     if (channel.isOpen()) {
       close(CloseReason.IO_ERROR);
     }

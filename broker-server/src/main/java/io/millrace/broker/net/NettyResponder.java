@@ -1,20 +1,21 @@
 package io.millrace.broker.net;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.frame.MalformedFrameException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/**
- * The answer to one request. Owns what it is given until the connection's writer takes it over.
- * Threads: any.
- */
+/** Encodes the response to one request and queues it on the connection. Thread-safe. */
 final class NettyResponder implements Responder {
 
   private final NettyConnection connection;
@@ -28,10 +29,6 @@ final class NettyResponder implements Responder {
     this.correlation = correlation;
   }
 
-  boolean hasResponded() {
-    return responded.get();
-  }
-
   @Override
   public void respond(Message header) {
     respond(header, (ByteBuf) null);
@@ -43,8 +40,8 @@ final class NettyResponder implements Responder {
     ByteBuf frame;
     try {
       frame = Frames.encode(allocator(), kind, true, correlation, header, payload);
-    } catch (RuntimeException | Error fault) {
-      cannotEncode(fault);
+    } catch (RuntimeException fault) {
+      sendServerError(fault);
       return;
     }
     send(frame);
@@ -58,22 +55,44 @@ final class NettyResponder implements Responder {
       head =
           Frames.encodePrefix(
               allocator(), kind, true, correlation, header, OutboundResponse.bytesOf(slices));
-    } catch (RuntimeException | Error fault) {
+    } catch (RuntimeException fault) {
       release.run();
-      cannotEncode(fault);
+      sendServerError(fault);
       return;
     }
     connection.send(OutboundResponse.of(head, slices, release));
   }
 
-  /** The caller has answered and is not to blame; the client gets the fault. */
-  private void cannotEncode(Throwable fault) {
-    connection.counters().errors.record("encoding of an answer to " + kind, fault);
-    if (fault instanceof Error) {
-      connection.close(CloseReason.IO_ERROR); // No memory: there is none for another answer.
-      return;
+  @Override
+  public void fail(Throwable failure) {
+    FatalErrorHandler.reportIfError(failure);
+    if (responded.get()) {
+      connection.counters().errors.record(kind + " request", failure);
+    } else if (failure instanceof RequestRejectedException e) {
+      reject(e.code(), e.getMessage());
+    } else if (failure instanceof MillraceException e) {
+      // The client prefixes the code again.
+      reject(e.code(), e.getMessage().replaceFirst("^" + e.code() + ": ", ""));
+    } else if (failure instanceof MalformedFrameException e) {
+      if (connection.role().isAdmitted()) {
+        reject(e.code(), e.getMessage());
+      } else {
+        failAndClose(e.code(), e.getMessage(), CloseReason.MALFORMED_FRAME);
+      }
+    } else {
+      claim(null, null);
+      sendServerError(failure);
     }
-    send(error(ErrorCode.SERVER_ERROR, "the answer to " + kind + " cannot be sent: " + fault));
+  }
+
+  private void reject(ErrorCode code, String text) {
+    connection.counters().rejectedRequests.increment();
+    fail(code, text);
+  }
+
+  private void sendServerError(Throwable failure) {
+    connection.counters().errors.record(kind + " request", failure);
+    send(error(ErrorCode.SERVER_ERROR, kind + " failed: " + failure));
   }
 
   private ByteBufAllocator allocator() {
@@ -122,7 +141,7 @@ final class NettyResponder implements Responder {
         releaseOrNull.run();
       }
       throw new IllegalStateException(
-          kind + " #" + Integer.toUnsignedString(correlation) + " was answered before");
+          kind + " #" + Integer.toUnsignedString(correlation) + " already has a response");
     }
   }
 }

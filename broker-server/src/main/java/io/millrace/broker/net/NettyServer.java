@@ -1,6 +1,8 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
 import io.millrace.broker.security.PeerTls;
@@ -14,13 +16,10 @@ import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
-import io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.netty.channel.nio.NioIoHandler;
 import io.netty.channel.socket.SocketChannel;
 import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.netty.handler.flow.FlowControlHandler;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
@@ -32,16 +31,13 @@ import java.util.concurrent.locks.LockSupport;
 import jdk.net.ExtendedSocketOptions;
 
 /**
- * The one port of a broker, for clients and other brokers.
+ * The broker's TCP server. Clients and other brokers share one port.
  *
- * <p>Owns: the listening socket, the accepted connections, three groups of event loops (accept and
- * timeouts; clients; peers), and the budgets of bytes in and out.
+ * <p>A connection starts on a client event loop. It moves to a peer event loop after authenticating
+ * as a broker, so that busy clients cannot delay Raft traffic.
  *
- * <p>Threads: {@link #start} and {@link #close} by the broker's main thread, the rest any. A
- * connection begins on a client loop and moves to a peer loop when it has proven to be a broker, so
- * that no client delays a vote.
- *
- * <p>Errors: {@link IOException} with one line when the address cannot be bound.
+ * <p>The broker's lifecycle thread calls {@link #start} and {@link #close}. The other methods are
+ * thread-safe.
  */
 public final class NettyServer implements AutoCloseable {
 
@@ -52,7 +48,7 @@ public final class NettyServer implements AutoCloseable {
   private static final int CLOSE_SECONDS = 5;
   private static final long DRAIN_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
-  /** After 90 s without a sign a client is gone; systems would keep its connection for hours. */
+  /** TCP keepalive is tuned to detect a dead client in 90 seconds instead of hours. */
   static final ChannelOption<Integer> KEEP_IDLE =
       NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPIDLE);
 
@@ -61,18 +57,18 @@ public final class NettyServer implements AutoCloseable {
   private static final ChannelOption<Integer> KEEP_COUNT =
       NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPCOUNT);
 
-  /** Connections beyond max.connections that live until their HELLO, to be told; also peers. */
+  /** Headroom above max.connections, for brokers and for sending clients an error. */
   private static final int SURPLUS_CONNECTIONS = 64;
 
   private final NetworkConfig config;
-  private final Routes handlers;
+  private final Routes routes;
   private final NetworkCounters counters;
   private final NetworkFaults faults;
   private final PeerTls peerTls;
   private final ByteBufAllocator allocator;
   private final FrameBudget clientInBudget;
   private final FrameBudget peerInBudget;
-  private final NetworkBudget outBudget;
+  private final ByteBudget outBudget;
   private final EventLoopGroup acceptLoop;
   private final EventLoopGroup clientLoops;
   private final EventLoopGroup peerLoops;
@@ -81,54 +77,43 @@ public final class NettyServer implements AutoCloseable {
   private volatile Channel listening;
 
   /**
-   * @param name part of the names of the threads
-   */
-  public NettyServer(NetworkConfig config, Routes handlers, NetworkCounters counters, String name) {
-    this(config, handlers, counters, name, new NetworkFaults(), null);
-  }
-
-  /**
-   * @param faults in the network to other brokers, that somebody commands
-   * @param peerTls for connections that begin with TLS; null = such a connection is garbage
+   * Creates a server that does not listen yet.
+   *
+   * @param peerTls the TLS context for brokers, or null to disable TLS
    */
   public NettyServer(
       NetworkConfig config,
-      Routes handlers,
+      Routes routes,
       NetworkCounters counters,
-      String name,
+      BrokerExecutors executors,
       NetworkFaults faults,
       PeerTls peerTls) {
-    this(config, handlers, counters, name, faults, peerTls, ByteBufAllocator.DEFAULT);
+    this(config, routes, counters, executors, faults, peerTls, ByteBufAllocator.DEFAULT);
   }
 
   NettyServer(
       NetworkConfig config,
-      Routes handlers,
+      Routes routes,
       NetworkCounters counters,
-      String name,
+      BrokerExecutors executors,
       NetworkFaults faults,
       PeerTls peerTls,
       ByteBufAllocator allocator) {
     this.peerTls = peerTls;
     this.allocator = allocator;
     this.config = config;
-    this.handlers = handlers;
+    this.routes = routes;
     this.counters = counters;
     this.faults = faults;
     this.clientInBudget = new FrameBudget(config.inBytes());
     this.peerInBudget = new FrameBudget(config.inBytes());
-    this.outBudget = new NetworkBudget("network.out.bytes", config.outBytes());
-    this.acceptLoop = loops(1, "net-accept-" + name);
-    this.clientLoops = loops(config.clientThreads(), "net-client-" + name);
-    this.peerLoops = loops(config.peerThreads(), "net-peer-" + name);
+    this.outBudget = new ByteBudget(config.outBytes());
+    this.acceptLoop = executors.newEventLoops("net-accept", 1);
+    this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
+    this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
   }
 
-  private static EventLoopGroup loops(int threads, String name) {
-    return new MultiThreadIoEventLoopGroup(
-        threads, new DefaultThreadFactory(name), NioIoHandler.newFactory());
-  }
-
-  /** Binds and accepts. Returns the bound address: the port is the real one. */
+  /** Starts listening and returns the bound address. */
   public InetSocketAddress start(InetSocketAddress address) throws IOException {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
@@ -146,13 +131,13 @@ public final class NettyServer implements AutoCloseable {
     ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
     if (!bound.isSuccess()) {
       throw new IOException(
-          "cannot listen on "
+          "Cannot listen on "
               + address.getHostString()
               + ":"
               + address.getPort()
               + ": "
               + bound.cause().getMessage()
-              + "; stop what uses that address, or set another listen",
+              + ". Free the port or change the listen setting",
           bound.cause());
     }
     listening = bound.channel();
@@ -166,19 +151,19 @@ public final class NettyServer implements AutoCloseable {
     return (InetSocketAddress) bound.channel().localAddress();
   }
 
-  /** Client requests are answered with SHUTTING_DOWN from now on; brokers are still served. */
+  /** Rejects further client requests with SHUTTING_DOWN. Brokers are still served. */
   public void beginShutdown() {
     shuttingDown = true;
   }
 
-  /** Unanswered requests of all connections. */
   public int inFlightRequests() {
     return connections.stream().mapToInt(NettyConnection::inFlightRequests).sum();
   }
 
   /**
-   * Begins the shutdown and waits until every request of a client is answered and every answer
-   * taken, at most so long. False: something was still open.
+   * Rejects new client requests and waits until the responses to earlier ones are sent.
+   *
+   * @return false if the wait timed out
    */
   public boolean drain(long maxMillis) {
     beginShutdown();
@@ -200,7 +185,6 @@ public final class NettyServer implements AutoCloseable {
     return counters;
   }
 
-  /** Budgets and counters for the broker's status. */
   public List<Gauge> gauges() {
     List<Gauge> gauges = new ArrayList<>();
     gauges.add(
@@ -209,13 +193,13 @@ public final class NettyServer implements AutoCloseable {
         NetworkCounters.gauge("network.in.bytes", clientInBudget.used(), clientInBudget.limit()));
     gauges.add(
         NetworkCounters.gauge("network.in.peer.bytes", peerInBudget.used(), peerInBudget.limit()));
-    gauges.add(NetworkCounters.gauge(outBudget.name(), outBudget.used(), outBudget.limit()));
+    gauges.add(NetworkCounters.gauge("network.out.bytes", outBudget.used(), outBudget.limit()));
     gauges.add(NetworkCounters.gauge("net.unanswered", inFlightRequests(), 0));
     gauges.addAll(counters.gauges());
     return gauges;
   }
 
-  /** Stops listening, closes every connection and ends the event loops. */
+  /** Stops listening, closes all connections and stops the event loops. */
   @Override
   public void close() {
     shuttingDown = true;
@@ -244,7 +228,7 @@ public final class NettyServer implements AutoCloseable {
         channel.close();
         return;
       }
-      // Each is false, and the system's own value stays, where the system has no such option.
+      // These calls have no effect on platforms without the option.
       channel.config().setOption(KEEP_IDLE, 60);
       channel.config().setOption(KEEP_INTERVAL, 10);
       channel.config().setOption(KEEP_COUNT, 3);
@@ -273,8 +257,8 @@ public final class NettyServer implements AutoCloseable {
         .addLast(new InboundGate(connection, decoder, clientInBudget, peerInBudget, counters))
         .addLast(decoder)
         .addLast(new PeerFaultHandler(faults, connection::peerBrokerId))
-        // Keeps decoded frames back while the connection is paused.
+        // Buffers decoded frames while the connection is paused.
         .addLast(new FlowControlHandler())
-        .addLast(new RequestDispatcher(connection, handlers, counters, () -> shuttingDown));
+        .addLast(new RequestDispatcher(connection, routes, counters, () -> shuttingDown));
   }
 }

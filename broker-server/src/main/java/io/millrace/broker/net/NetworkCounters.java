@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.concurrent.atomic.LongAdder;
 import org.slf4j.LoggerFactory;
 
-/** What the network layer counts; every name exists with 0 from the start. Threads: any. */
+/** Counters of the network layer. Thread-safe. */
 public final class NetworkCounters {
 
   final LongAdder accepted = new LongAdder();
@@ -51,22 +51,19 @@ public final class NetworkCounters {
     return requests.get(kind).sum();
   }
 
-  /** Requests of a kind that this broker does not know. */
   public long unknownApiCount() {
     return unknownApi.sum();
   }
 
-  /** Faults of handlers, the logged and the counted ones. */
   public long errorCount() {
     return errors.total();
   }
 
-  /** How often a connection was not read because of a limit. */
   public long pauseCount() {
     return pauses.sum();
   }
 
-  /** Record batches that went from file to socket without a copy. */
+  /** Returns the bytes sent with zero-copy transfers. */
   public long fileBytesOut() {
     return fileBytesOut.sum();
   }

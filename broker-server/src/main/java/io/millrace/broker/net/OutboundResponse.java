@@ -5,14 +5,13 @@ import io.netty.buffer.ByteBuf;
 import java.util.List;
 
 /**
- * One response on its way to the socket. Owns its buffer until it is written, and its slices until
- * the write has completed or failed; then the release action runs.
+ * An encoded response that has not been written yet.
  *
- * @param head the whole frame, or everything in front of the slices
- * @param slices the payload as ranges of files; may be empty
- * @param release gives the slices back
- * @param bytes of the frame
- * @param closeReasonOrNull close the connection after the write
+ * @param head the whole frame, or the part before the slices
+ * @param slices the payload as file ranges; may be empty
+ * @param release releases the slices after the write has completed or failed
+ * @param bytes the size of the whole frame
+ * @param closeReasonOrNull if set, the connection is closed after the write
  */
 record OutboundResponse(
     ByteBuf head,
@@ -44,7 +43,7 @@ record OutboundResponse(
     return sum;
   }
 
-  /** For a response that is never written. */
+  /** Releases a response that will not be written. */
   void discard() {
     head.release();
     release.run();

@@ -3,8 +3,8 @@ package io.millrace.broker.net;
 import io.millrace.broker.api.Connection.Role;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
@@ -18,15 +18,11 @@ import java.util.function.BooleanSupplier;
 import javax.net.ssl.SSLException;
 
 /**
- * The last handler of a connection: checks that the request is admitted, and calls the handler of
- * its kind.
+ * Checks that a connection may send a request, and calls the request's handler on the event loop.
+ * The frame is released when the handler returns.
  *
- * <p>Owns: each frame from its arrival until its handler returned. Threads: the event loop of the
- * connection.
- *
- * <p>Errors: what is no frame closes the connection, after an error response when the request is
- * known. A whole frame with a wrong content is answered, and the connection lives. A fault of a
- * handler is answered with SERVER_ERROR, since what it did before is not known.
+ * <p>A framing error closes the connection, because the next frame cannot be located. An invalid
+ * request inside a valid frame only gets an error response.
  */
 final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
@@ -34,17 +30,17 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private static final int MAX_REASON_CHARS = 120;
 
   private final NettyConnection connection;
-  private final Routes handlers;
+  private final Routes routes;
   private final NetworkCounters counters;
   private final BooleanSupplier shuttingDown;
 
   RequestDispatcher(
       NettyConnection connection,
-      Routes handlers,
+      Routes routes,
       NetworkCounters counters,
       BooleanSupplier shuttingDown) {
     this.connection = connection;
-    this.handlers = handlers;
+    this.routes = routes;
     this.counters = counters;
     this.shuttingDown = shuttingDown;
   }
@@ -68,66 +64,64 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
           frame.kindCode(),
           frame.correlation(),
           ErrorCode.MALFORMED_REQUEST,
-          "a broker takes requests only, this frame has the response flag",
+          "Expected a request, but the frame has the response flag",
           CloseReason.MALFORMED_FRAME);
       return;
     }
-    RequestHandler handler = kind == null ? null : handlers.find(kind);
+    RequestHandler handler = kind == null ? null : routes.find(kind);
     if (handler == null) {
       counters.unknownApi.increment();
       sendError(
           frame,
           ErrorCode.UNKNOWN_API,
-          "request kind " + frame.kindCode() + " is not known to this broker");
+          "Request kind " + frame.kindCode() + " is not supported by this broker");
       return;
     }
     counters.request(kind);
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
     connection.requestStarted();
     if (admit(kind, responder)) {
-      call(handler, new RequestContext(connection, kind, frame, System.nanoTime()), responder);
+      call(handler, new RequestContext(connection, frame), responder);
     }
   }
 
-  /** Answers and returns false when the connection may not ask for this. */
+  /** Returns whether the request is allowed. If it is not, an error has been sent. */
   private boolean admit(ApiKind kind, NettyResponder responder) {
     Role role = connection.role();
     if (kind == ApiKind.PEER_HELLO) {
-      return role == Role.NEW
-          || reject(responder, "PEER_HELLO must be the first request of a connection");
+      return role == Role.NEW || reject(responder, "PEER_HELLO must be the first request");
     }
     if (kind == ApiKind.PEER_PROOF) {
       return role == Role.CHALLENGED
-          || reject(responder, "PEER_PROOF must be the second request, behind a PEER_HELLO");
+          || reject(responder, "PEER_PROOF must directly follow PEER_HELLO");
     }
     if (role == Role.CHALLENGED) {
-      return reject(responder, kind + " came before PEER_PROOF; prove first who you are");
+      return reject(responder, kind + " is not allowed before PEER_PROOF");
     }
     if (kind.code() > FIRST_PEER_CODE && role != Role.PEER) {
       return reject(
           responder,
           kind
-              + " is a request between brokers; "
+              + " is an inter-broker request, but "
               + connection.remote()
-              + " has not sent a PEER_HELLO");
+              + " has not authenticated as a broker");
     }
     if (kind == ApiKind.HELLO) {
       if (role == Role.NEW && connection.isOverLimit()) {
         responder.failAndClose(
             ErrorCode.REJECTED,
-            "this broker has all the connections that max.connections allows; close some, or raise"
-                + " it",
+            "The broker has reached max.connections. Close connections or raise the limit",
             CloseReason.TOO_MANY_CONNECTIONS);
         return false;
       }
       return true;
     }
     if (role == Role.NEW) {
-      return reject(responder, kind + " came before HELLO; say HELLO first");
+      return reject(responder, kind + " is not allowed before HELLO");
     }
     if (role == Role.CLIENT && shuttingDown.getAsBoolean()) {
       counters.rejectedRequests.increment();
-      responder.fail(ErrorCode.SHUTTING_DOWN, "this broker stops; ask another one");
+      responder.fail(ErrorCode.SHUTTING_DOWN, "The broker is shutting down");
       return false;
     }
     return true;
@@ -141,31 +135,8 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private void call(RequestHandler handler, RequestContext request, NettyResponder responder) {
     try {
       handler.handle(request, responder);
-    } catch (RequestRejectedException rejected) {
-      failUnlessResponded(responder, rejected.code(), rejected.getMessage(), rejected);
-    } catch (MalformedFrameException malformed) {
-      if (connection.role().isAdmitted() || responder.hasResponded()) {
-        failUnlessResponded(responder, malformed.code(), malformed.getMessage(), malformed);
-      } else {
-        // A stranger gets no second try.
-        responder.failAndClose(
-            malformed.code(), malformed.getMessage(), CloseReason.MALFORMED_FRAME);
-      }
-    } catch (RuntimeException | Error fault) {
-      counters.errors.record("handler of " + request.kind(), fault);
-      if (!responder.hasResponded()) {
-        responder.fail(ErrorCode.SERVER_ERROR, request.kind() + " failed: " + fault);
-      }
-    }
-  }
-
-  private void failUnlessResponded(
-      NettyResponder responder, ErrorCode code, String text, RuntimeException cause) {
-    counters.rejectedRequests.increment();
-    if (responder.hasResponded()) {
-      counters.errors.record("a request that was refused after its answer", cause);
-    } else {
-      responder.fail(code, text);
+    } catch (RuntimeException e) {
+      responder.fail(e);
     }
   }
 
@@ -187,14 +158,15 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   @Override
   public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
+    FatalErrorHandler.reportIfError(cause);
     if (cause instanceof MalformedFrameException malformed) {
       malformed(malformed);
     } else if (cause.getCause() instanceof SSLException broken) {
       closeTls(broken);
     } else if (cause instanceof IOException) {
-      connection.close(CloseReason.IO_ERROR); // Reset by the other side, or a broken network.
+      connection.close(CloseReason.IO_ERROR); // Typically a connection reset.
     } else {
-      counters.errors.record("connection handling", cause);
+      counters.errors.record("Connection handling", cause);
       connection.close(CloseReason.IO_ERROR);
     }
   }
@@ -216,7 +188,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     }
   }
 
-  /** Netty's text for what is no TLS holds all the bytes; a stranger must not fill the log. */
+  /** Truncates the message, because Netty includes a hex dump of all non-TLS input. */
   private static String reason(Throwable cause) {
     String text = String.valueOf(cause.getMessage());
     return text.length() <= MAX_REASON_CHARS ? text : text.substring(0, MAX_REASON_CHARS) + "...";
@@ -234,7 +206,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
         };
     counters.errors.recordEvent(
         "close " + reason,
-        "connection from " + connection.remote() + " closed: " + malformed.getMessage());
+        "Closed the connection from " + connection.remote() + ": " + malformed.getMessage());
     if (malformed.requestKnown()) {
       closeAfterError(
           malformed.kindCode(),

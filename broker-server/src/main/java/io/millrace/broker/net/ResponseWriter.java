@@ -1,5 +1,6 @@
 package io.millrace.broker.net;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileRange;
 import io.millrace.broker.log.FetchSlice;
@@ -16,38 +17,30 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Brings the responses of one connection to its socket.
+ * Writes the responses of one connection. Responses that are ready together share one flush, and
+ * large fetch payloads use sendfile. A failed write closes the connection.
  *
- * <p>Owns: the responses that were given and are not written: their buffers and slices. The queue
- * is bounded by the connection's limit on unanswered requests. Responses that are ready together
- * leave with one flush.
- *
- * <p>Threads: {@link #send} any; everything else the event loop of the channel.
- *
- * <p>Errors: a response that cannot be written is released, its slices too, and the channel closes.
+ * <p>{@link #send} and the getters are thread-safe. Everything else runs on the event loop.
  */
 final class ResponseWriter {
 
-  /** Below this one read and one gathering write beat a separate sendfile. */
+  /** Payloads up to this size are copied, which is cheaper than a separate sendfile call. */
   static final int COPY_BYTES = 16 * 1024;
 
-  /** What the writer tells its connection, on the event loop. */
+  /** Callbacks on the event loop. */
   interface Listener {
-    /** A response went to the channel; its request is answered. */
     void responseSent();
 
-    /** The pending bytes changed. */
     void pendingChanged();
 
-    /** The last response is written; the connection is to be closed. */
+    /** Called after the connection's final response is written. */
     void closeAfterLast(CloseReason reason);
 
-    /** A response could not be written. */
     void writeFailed(Throwable cause);
   }
 
   private final Channel channel;
-  private final NetworkBudget budget;
+  private final ByteBudget budget;
   private final NetworkCounters counters;
   private final Listener listener;
   private final Queue<OutboundResponse> queue = new ConcurrentLinkedQueue<>();
@@ -56,15 +49,14 @@ final class ResponseWriter {
   private final StallDetector stallDetector = new StallDetector();
   private boolean held;
 
-  ResponseWriter(
-      Channel channel, NetworkBudget budget, NetworkCounters counters, Listener listener) {
+  ResponseWriter(Channel channel, ByteBudget budget, NetworkCounters counters, Listener listener) {
     this.channel = channel;
     this.budget = budget;
     this.counters = counters;
     this.listener = listener;
   }
 
-  /** Takes over the response. */
+  /** Queues a response and takes ownership of it. */
   void send(OutboundResponse response) {
     budget.charge(response.bytes());
     if (pendingBytes.get() == 0) {
@@ -75,17 +67,17 @@ final class ResponseWriter {
     schedule();
   }
 
-  /** Bytes given and not taken by the socket. */
+  /** Returns the bytes that are queued but not yet written to the socket. */
   long pendingBytes() {
     return pendingBytes.get();
   }
 
-  /** How late the socket is with what it has to take; meaningless when that is nothing. */
+  /** Returns the lag behind the minimum rate. Only meaningful while bytes are pending. */
   long lagNanos(long nowNanos) {
     return stallDetector.lagNanos(nowNanos);
   }
 
-  /** Keeps responses back until {@link #resume}. */
+  /** Suspends writing until {@link #resume}. */
   void hold() {
     held = true;
   }
@@ -105,14 +97,14 @@ final class ResponseWriter {
     try {
       channel.eventLoop().execute(this::drain);
     } catch (RejectedExecutionException stopped) {
-      // The event loops are gone, and the channel with them.
+      // The server has shut down.
       discardAll();
     }
   }
 
   private void drain() {
     if (!channel.eventLoop().inEventLoop()) {
-      runOnEventLoop(); // The connection moved between scheduling and running.
+      runOnEventLoop(); // The connection has moved to another event loop.
       return;
     }
     scheduled.set(false);
@@ -141,8 +133,8 @@ final class ResponseWriter {
     if (sliceBytes > 0) {
       try {
         last = canTransfer(response, sliceBytes) ? transfer(response) : copy(response, sliceBytes);
-      } catch (IOException | RuntimeException | Error unreadable) {
-        // The frame's length is on its way already: only closing keeps the client from misreading.
+      } catch (IOException | RuntimeException unreadable) {
+        // The frame length is already written, so the connection has to be closed.
         finished(response, unreadable);
         return;
       }
@@ -151,7 +143,7 @@ final class ResponseWriter {
   }
 
   private boolean canTransfer(OutboundResponse response, long sliceBytes) {
-    // TLS encrypts bytes in memory; it cannot take them from a file.
+    // TLS needs the bytes in memory to encrypt them.
     if (sliceBytes <= COPY_BYTES || channel.pipeline().get(SslHandler.class) != null) {
       return false;
     }
@@ -187,7 +179,7 @@ final class ResponseWriter {
           readInto(copy, region.file(), region.position(), region.length());
         }
       }
-    } catch (IOException | RuntimeException | Error unreadable) {
+    } catch (IOException | RuntimeException unreadable) {
       copy.release();
       throw unreadable;
     }
@@ -201,7 +193,7 @@ final class ResponseWriter {
       int read = file.read(target.nioBuffer(target.writerIndex(), length - done), position + done);
       if (read <= 0) {
         throw new EOFException(
-            "file ends at " + file.size() + ", a response needs it up to " + (position + length));
+            "File ends at " + file.size() + ", expected at least " + (position + length));
       }
       target.writerIndex(target.writerIndex() + read);
       done += read;
@@ -233,7 +225,7 @@ final class ResponseWriter {
   private void releaseBudget(OutboundResponse response) {
     pendingBytes.addAndGet(-response.bytes());
     budget.release(response.bytes());
-    stallDetector.begin(System.nanoTime()); // The next one had to wait for this.
+    stallDetector.begin(System.nanoTime()); // The next response starts now.
   }
 
   private void transferred(long bytes) {

@@ -9,12 +9,8 @@ import java.nio.channels.WritableByteChannel;
 import java.util.function.LongConsumer;
 
 /**
- * A range of a segment file on its way to a socket, without a copy where the system allows it.
- *
- * <p>Owns: nothing. The file is kept open by the slice that the range came from, which is released
- * after the write; Netty's DefaultFileRegion would close the file, which others read.
- *
- * <p>Threads: the event loop of the connection.
+ * A range of a segment file for a zero-copy transfer. Unlike Netty's {@code DefaultFileRegion}, it
+ * does not close the file, which other readers share.
  */
 final class SliceRegion extends AbstractReferenceCounted implements FileRegion {
 
@@ -42,9 +38,9 @@ final class SliceRegion extends AbstractReferenceCounted implements FileRegion {
       transferred += written;
       onProgress.accept(written);
     } else if (file.size() < start + count) {
-      // Without this the write would be tried for ever; the length of the frame is already sent.
+      // Otherwise Netty would retry the write forever.
       throw new EOFException(
-          "file ends at " + file.size() + ", a response needs it up to " + (start + count));
+          "File ends at " + file.size() + ", expected at least " + (start + count));
     }
     return written;
   }
@@ -94,6 +90,6 @@ final class SliceRegion extends AbstractReferenceCounted implements FileRegion {
 
   @Override
   protected void deallocate() {
-    // The slice is released by the completion of the write.
+    // ResponseWriter releases the slice when the write completes.
   }
 }

@@ -3,24 +3,24 @@ package io.millrace.broker.net;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How far one direction of a connection has fallen behind the least speed. A frame or response that
- * trickles holds memory as long as one that stands still, so single bytes do not count as progress.
+ * Measures how far a transfer lags behind a minimum rate. A plain idle timeout would let a client
+ * hold memory forever by sending one byte at a time (a Slowloris attack).
  *
- * <p>Threads: changed by one at a time, read by any.
+ * <p>One thread updates it at a time, and any thread may read it.
  */
 final class StallDetector {
 
   static final int MIN_BYTES_PER_SECOND = 64 * 1024;
 
-  /** When all that has moved would have moved at the least speed. */
+  /** The time at which a transfer at the minimum rate would have reached the current position. */
   private volatile long onScheduleUntilNanos;
 
-  /** A new frame or response: nothing of it is late. */
+  /** Resets the lag for a new frame. */
   void begin(long nowNanos) {
     onScheduleUntilNanos = nowNanos;
   }
 
-  /** More than the least speed makes up for the past, and gives nothing in advance. */
+  /** Records progress. A fast transfer reduces the lag but earns no credit for the future. */
   void transferred(long bytes, long nowNanos) {
     long next = onScheduleUntilNanos + bytes * TimeUnit.SECONDS.toNanos(1) / MIN_BYTES_PER_SECOND;
     onScheduleUntilNanos = next - nowNanos < 0 ? next : nowNanos;

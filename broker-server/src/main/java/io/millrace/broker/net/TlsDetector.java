@@ -6,11 +6,8 @@ import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 
 /**
- * Tells by its first byte whether a connection speaks TLS, as brokers do, or frames in plain text,
- * as clients do, and steps aside. Whether plain text is good enough is decided when the other side
- * has said who it is.
- *
- * <p>Threads: the event loop. Buffers: passes on what it gets.
+ * Adds a TLS handler if a connection's first byte starts a TLS handshake, and then removes itself.
+ * PEER_HELLO later rejects brokers that connected without TLS.
  */
 final class TlsDetector extends ChannelInboundHandlerAdapter {
 

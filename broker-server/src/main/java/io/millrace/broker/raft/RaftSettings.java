@@ -1,5 +1,7 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.config.BrokerConfig;
+
 /**
  * The configurable replication settings.
  *
@@ -19,40 +21,13 @@ public record RaftSettings(
     long scrubBytesPerSecond,
     long scrubIntervalMillis) {
 
-  public static final int DEFAULT_ELECTION_TIMEOUT_MILLIS = 2000;
-  public static final long DEFAULT_CHECKPOINT_BYTES = 64L * 1024 * 1024;
-  public static final long DEFAULT_CHECKPOINT_MILLIS = 60_000;
-  public static final long DEFAULT_REFILL_BYTES_PER_SECOND = 100L * 1024 * 1024;
-  public static final long DEFAULT_SCRUB_BYTES_PER_SECOND = 4L * 1024 * 1024;
-  public static final long DEFAULT_SCRUB_INTERVAL_MILLIS = 6 * 3_600_000;
-
-  public RaftSettings {
-    require(
-        electionTimeoutMillis >= 100 && electionTimeoutMillis <= 60_000,
-        "election timeout",
-        electionTimeoutMillis,
-        "100 to 60000 ms");
-    require(checkpointBytes >= 1, "checkpoint bytes", checkpointBytes, "at least 1");
-    require(checkpointMillis >= 1, "checkpoint interval", checkpointMillis, "at least 1 ms");
-    require(
-        refillBytesPerSecond >= 1, "refill bytes per second", refillBytesPerSecond, "at least 1");
-    require(scrubBytesPerSecond >= 0, "scrub bytes per second", scrubBytesPerSecond, "at least 0");
-    require(scrubIntervalMillis >= 1, "scrub interval", scrubIntervalMillis, "at least 1 ms");
-  }
-
-  public static RaftSettings defaults() {
+  public static RaftSettings from(BrokerConfig config) {
     return new RaftSettings(
-        DEFAULT_ELECTION_TIMEOUT_MILLIS,
-        DEFAULT_CHECKPOINT_BYTES,
-        DEFAULT_CHECKPOINT_MILLIS,
-        DEFAULT_REFILL_BYTES_PER_SECOND,
-        DEFAULT_SCRUB_BYTES_PER_SECOND,
-        DEFAULT_SCRUB_INTERVAL_MILLIS);
-  }
-
-  private static void require(boolean holds, String what, long value, String limit) {
-    if (!holds) {
-      throw new IllegalArgumentException(what + " is " + value + "; it must be " + limit);
-    }
+        config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS),
+        config.get(BrokerConfig.CHECKPOINT_BYTES),
+        config.get(BrokerConfig.CHECKPOINT_INTERVAL_MILLIS),
+        config.get(BrokerConfig.RESYNC_BYTES_PER_SECOND),
+        config.get(BrokerConfig.SCRUB_BYTES_PER_SECOND),
+        config.get(BrokerConfig.SCRUB_INTERVAL_MILLIS));
   }
 }

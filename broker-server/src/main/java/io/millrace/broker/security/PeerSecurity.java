@@ -17,10 +17,15 @@ public final class PeerSecurity {
 
   public static PeerCredentials load(BrokerConfig config) {
     ClusterSecret secret =
-        config.secretFile() == null ? null : ClusterSecretFile.read(config.secretFile());
+        config.get(BrokerConfig.CLUSTER_SECRET_FILE) == null
+            ? null
+            : ClusterSecretFile.read(config.get(BrokerConfig.CLUSTER_SECRET_FILE));
     PeerCredentials credentials =
-        new PeerCredentials(secret, tls(config.peerTls(), config.brokerId()));
-    requireSecret(credentials, config.brokerId(), config.clusterBrokers().keySet());
+        new PeerCredentials(secret, tls(config.peerTls(), config.get(BrokerConfig.BROKER_ID)));
+    requireSecret(
+        credentials,
+        config.get(BrokerConfig.BROKER_ID),
+        config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
     return credentials;
   }
 

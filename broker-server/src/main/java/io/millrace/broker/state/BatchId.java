@@ -3,10 +3,12 @@ package io.millrace.broker.state;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 
-/** Identity of one batch of an idempotent producer; a retry carries the same one. */
+/** Identifies a batch of an idempotent producer. A retry has the same id. */
 public record BatchId(long producerId, short epoch, int firstSequence, int lastSequence) {
 
-  /** The identity in a batch header at {@code pos}; null for a producer without an id. */
+  /**
+   * Reads the id from the batch header at {@code pos}, or returns null if it has no producer id.
+   */
   public static BatchId of(ByteBuffer batch, int pos) {
     long producerId = BatchHeader.producerId(batch, pos);
     if (producerId == BatchHeader.NO_PRODUCER_ID) {

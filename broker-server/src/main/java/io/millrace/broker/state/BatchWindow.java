@@ -1,9 +1,6 @@
 package io.millrace.broker.state;
 
-/**
- * The newest batches of one producer: what a retry is recognised by. Five, because a client keeps
- * at most five in flight.
- */
+/** A producer's latest five batches, for detecting retries. Clients have at most five in flight. */
 final class BatchWindow {
 
   static final int CAPACITY = 5;
@@ -32,7 +29,7 @@ final class BatchWindow {
     return size;
   }
 
-  /** Age of the batch with exactly these sequences, 0 = oldest; -1 when it is not here. */
+  /** Returns the position of the matching batch, where 0 is the oldest, or -1. */
   int find(int firstSequence, int lastSequence) {
     for (int age = size - 1; age >= 0; age--) {
       if (firstSequence(age) == firstSequence && lastSequence(age) == lastSequence) {
@@ -58,7 +55,7 @@ final class BatchWindow {
     return terms[slot(age)];
   }
 
-  /** Of the newest batch; {@link Sequences#NONE} when empty. */
+  /** Returns the last stored sequence, or {@link Sequences#NONE}. */
   int newestSequence() {
     return size == 0 ? Sequences.NONE : lastSequence(size - 1);
   }

@@ -10,10 +10,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The replicated part of the producer table: equal on all replicas at equal log indexes, because it
- * changes only by what entries carry.
- *
- * <p>Owns: per producer its epoch, its last five batches and the log time of the newest.
+ * The replicated producer state: each producer's epoch, latest batches and last log time. Only log
+ * entries change it, so it is identical on all replicas at the same index.
  */
 final class CommittedProducers {
 
@@ -35,7 +33,7 @@ final class CommittedProducers {
     }
   }
 
-  /** In the order of the last batch, which is the order of log time since that never decreases. */
+  /** Ordered by each producer's last batch, and therefore by log time. */
   private final Map<Long, Producer> byLastBatch = new LinkedHashMap<>();
 
   Producer get(long producerId) {
@@ -46,7 +44,7 @@ final class CommittedProducers {
     return byLastBatch.size();
   }
 
-  /** Takes what the log says; whether it should be in the log was decided by the leader. */
+  /** Records a committed batch. The leader has already checked its sequence. */
   void applied(BatchId id, long baseOffset, long term, long logTime) {
     Producer producer = byLastBatch.remove(id.producerId());
     if (producer == null || producer.epoch != id.epoch()) {
@@ -57,14 +55,12 @@ final class CommittedProducers {
     byLastBatch.put(id.producerId(), producer);
   }
 
-  /** Log time of the producer that has been idle longest; Long.MAX_VALUE when there is none. */
   long oldestLogTime() {
     return byLastBatch.isEmpty()
         ? Long.MAX_VALUE
         : byLastBatch.values().iterator().next().lastLogTime;
   }
 
-  /** Forgets producers whose last batch is older; returns how many. */
   int expire(long idleSinceBefore) {
     int expired = 0;
     Iterator<Producer> oldestFirst = byLastBatch.values().iterator();
@@ -75,7 +71,7 @@ final class CommittedProducers {
     return expired;
   }
 
-  /** Sorted by producer id, so that equal states have equal bytes. */
+  /** Returns the producers sorted by id, so that equal states serialize to equal bytes. */
   List<ProducerImage> toImage() {
     List<ProducerImage> images = new ArrayList<>(byLastBatch.size());
     byLastBatch.forEach((id, producer) -> images.add(toImage(id, producer)));

@@ -3,21 +3,21 @@ package io.millrace.broker.state;
 import io.millrace.common.ErrorCode;
 
 /**
- * What to do with a batch of an idempotent producer.
+ * The result of a sequence check.
  *
- * @param <H> handle of a batch that is proposed and not yet applied
+ * @param <H> the handle of a batch that is proposed but not yet applied
  */
 public sealed interface Decision<H> {
 
-  /** Append it. */
+  /** The batch may be appended. */
   record Accept<H>() implements Decision<H> {}
 
-  /** It is stored: answer with where it went. */
+  /** The batch is already stored at this offset. */
   record Duplicate<H>(long baseOffset, long term) implements Decision<H> {}
 
-  /** It is on its way: answer with whatever becomes of that attempt. */
+  /** An earlier attempt is in flight, and the retry shares its result. */
   record DuplicatePending<H>(H original) implements Decision<H> {}
 
-  /** Do not append it. */
+  /** The batch must not be appended. */
   record Reject<H>(ErrorCode code, String text) implements Decision<H> {}
 }

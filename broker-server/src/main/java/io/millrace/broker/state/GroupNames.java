@@ -1,13 +1,13 @@
 package io.millrace.broker.state;
 
-/** Which names groups and members can have. */
+/** Validates consumer group names. */
 public final class GroupNames {
 
   public static final int MAX_CHARS = 249;
 
   private GroupNames() {}
 
-  /** Why the name is none for a group, in words; null = it is one. */
+  /** Returns an error message, or null if the name is valid. */
   public static String validate(String name) {
     if (name.isEmpty() || name.length() > MAX_CHARS) {
       return "group name of " + name.length() + " characters; it must have 1 to " + MAX_CHARS;

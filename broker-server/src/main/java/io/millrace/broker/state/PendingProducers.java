@@ -9,14 +9,13 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The leader's part of the producer table: batches that are proposed and not yet applied, and lanes
- * that a refused batch closed. Lost with the leadership, and rebuilt by the clients' retries.
+ * Producer state that only the leader has: in-flight batches, and the sequence at which a rejected
+ * batch blocks its successors. After a failover, client retries rebuild it.
  *
- * <p>Owns: one lane per producer with anything to remember. Lanes with batches in flight are as
- * many as admission control lets in; of the others the oldest are forgotten, which is safe: what is
- * then left of the rules still refuses a batch that is neither next, first nor a resumption.
+ * <p>The oldest entries without in-flight batches are evicted. This is safe, because the sequence
+ * check still rejects a batch after a gap.
  *
- * @param <H> handle of a batch in flight
+ * @param <H> the handle of an in-flight batch
  */
 final class PendingProducers<H> {
 
@@ -42,15 +41,12 @@ final class PendingProducers<H> {
       return epoch;
     }
 
-    /** Sequence that must be retried before a later one is taken; NONE = lane open. */
+    /** Returns the sequence that must be retried before later ones are accepted, or NONE. */
     int blockedAt() {
       return blockedAt;
     }
 
-    /**
-     * True while a batch in flight decides what comes next: one of them failed, or raft may have
-     * rejected some of them, so the log may already hold a later one.
-     */
+    /** Returns whether new batches must wait because an in-flight proposal may have failed. */
     boolean draining() {
       return draining;
     }
@@ -64,7 +60,7 @@ final class PendingProducers<H> {
       return null;
     }
 
-    /** Last sequence in flight of that epoch; NONE = nothing in flight. */
+    /** Returns the last in-flight sequence of the epoch, or NONE. */
     int lastSequence(short ofEpoch) {
       Pending<H> last = pending.peekLast();
       return last == null || last.id.epoch() != ofEpoch ? Sequences.NONE : last.id.lastSequence();
@@ -122,7 +118,7 @@ final class PendingProducers<H> {
     state.blockAt(id);
   }
 
-  /** Ends the wait for a sequence that was retried and can never be taken. */
+  /** Stops waiting for a sequence that can no longer be accepted. */
   void unblock(BatchId id) {
     PendingState<H> state = get(id.producerId());
     if (state == null || state.epoch != id.epoch() || state.blockedAt != id.firstSequence()) {
@@ -134,7 +130,7 @@ final class PendingProducers<H> {
     }
   }
 
-  /** Returns the handle of the batch that was in flight with this identity, or null. */
+  /** Removes an in-flight batch and returns its handle, or returns null. */
   H applied(BatchId id) {
     PendingState<H> state = busy.get(id.producerId());
     if (state == null) {
@@ -169,12 +165,12 @@ final class PendingProducers<H> {
     }
   }
 
-  /** The same term goes on after an interruption in which raft may have rejected batches. */
+  /** Handles an aborted leadership transfer, during which Raft may have rejected proposals. */
   void resumed() {
     busy.values().forEach(state -> state.draining = true);
   }
 
-  /** Forgets everything; returns the handles that were in flight. */
+  /** Clears all state and returns the in-flight handles. */
   List<H> clear() {
     List<H> handles = new ArrayList<>();
     for (PendingState<H> state : busy.values()) {

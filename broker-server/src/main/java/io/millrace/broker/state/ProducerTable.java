@@ -5,33 +5,24 @@ import io.millrace.common.ErrorCode;
 import java.util.List;
 
 /**
- * Decides whether a batch of an idempotent producer is next, a duplicate, or must wait, so that
- * what a producer sends is stored in order and once.
- *
- * <p>The rules, with five batches in flight in mind (KIP-98, and what Kafka's first-batch window
- * leaves open):
+ * Checks the sequence numbers of idempotent producers (KIP-98), so that their batches are stored
+ * once and in order.
  *
  * <ul>
- *   <li>A known producer's batch is taken when its sequence is the next one. One that is further on
- *       is out of order; one that is further back is a duplicate if it is among the last five or in
- *       flight, and otherwise of unknown outcome: never a success.
- *   <li>An unknown producer is taken with sequence 0, or with any sequence when the request says
- *       <em>resume</em>: the client states that nothing else of its is unresolved here, so nothing
- *       earlier can come later. Resume also lets a known producer skip what it gave up.
- *   <li>A refused batch closes the lane until its sequence is retried. For a known producer that
- *       follows from the first rule; for an unknown one it keeps a later batch from being the
- *       first.
- *   <li>After a failure of a batch in flight nothing new is taken until the fate of the others in
- *       flight is known.
+ *   <li>A known producer's batch must have the next sequence. An earlier batch is a duplicate if it
+ *       is in flight or among the last five. Otherwise its outcome is unknown.
+ *   <li>An unknown producer must start at sequence 0 or set <em>resume</em>, which states that it
+ *       has no earlier unresolved batch. Resume also lets a known producer skip abandoned batches.
+ *   <li>A rejected batch blocks later ones until it is retried.
+ *   <li>After a proposal fails, new batches wait until all in-flight ones are resolved.
+ *   <li>A retry from a producer that may have expired is rejected with an unknown outcome.
  * </ul>
  *
- * <p>Owns: the committed part, equal on all replicas and part of the checkpoint; the leader's part,
- * gone with the leadership. It has no clock: time is log time, handed in from entries.
+ * <p>The committed state is replicated and checkpointed. The pending state exists only on the
+ * leader. Not thread-safe, but only the apply thread changes the committed state, so that thread
+ * may read it without a lock.
  *
- * <p>Threads: not safe; the owner serialises all calls (the committed part changes on the FSM
- * thread only, so that thread may read it without).
- *
- * @param <H> handle of a batch that is proposed and not yet applied
+ * @param <H> the handle of a batch that is proposed but not yet applied
  */
 public final class ProducerTable<H> {
 
@@ -39,15 +30,12 @@ public final class ProducerTable<H> {
   private final PendingProducers<H> pendingProducers = new PendingProducers<>();
   private final int maxProducers;
 
-  /**
-   * @param maxProducers above so many remembered producers a leader takes no unknown one, which
-   *     bounds memory against clients that use a new id for every batch
-   */
+  /** Creates a table that throttles new producers while it has {@code maxProducers} entries. */
   public ProducerTable(int maxProducers) {
     this.maxProducers = maxProducers;
   }
 
-  /** Changes nothing; follow it with {@link #accepted} or {@link #rejected}. */
+  /** Checks a batch without changing state. The caller then records its acceptance or rejection. */
   public Decision<H> decide(BatchId id, boolean resume) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
     PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
@@ -65,13 +53,13 @@ public final class ProducerTable<H> {
     if (state != null && state.draining()) {
       return reject(
           ErrorCode.OUT_OF_ORDER_SEQUENCE,
-          id + ": the outcome of earlier batches in flight is not known yet; send again");
+          id + ": earlier in-flight batches are unresolved; retry");
     }
     int first = id.firstSequence();
     if (!resume && state != null && state.epoch() == id.epoch() && isBlocked(state, first)) {
       return reject(
           ErrorCode.OUT_OF_ORDER_SEQUENCE,
-          id + ": sequence " + state.blockedAt() + " was refused and must be sent again first");
+          id + ": sequence " + state.blockedAt() + " was rejected and must be retried first");
     }
     int last = lastSequence(id, window, state);
     return last == Sequences.NONE
@@ -83,7 +71,7 @@ public final class ProducerTable<H> {
     return producer != null && producer.epoch() == id.epoch() ? producer.window() : null;
   }
 
-  /** Of what is in flight, else of what is stored; NONE = the producer is unknown in its epoch. */
+  /** Returns the last in-flight or stored sequence of the producer's epoch, or NONE. */
   private int lastSequence(BatchId id, BatchWindow window, PendingProducers.PendingState<H> state) {
     int last = state == null ? Sequences.NONE : state.lastSequence(id.epoch());
     return last == Sequences.NONE && window != null ? window.newestSequence() : last;
@@ -107,19 +95,17 @@ public final class ProducerTable<H> {
     if (id.firstSequence() != 0 && !resume) {
       return reject(
           ErrorCode.UNKNOWN_PRODUCER,
-          id
-              + " is not known here and does not start at sequence 0; resume with nothing else"
-              + " unresolved");
+          id + ": an unknown producer must start at sequence 0 or set resume");
     }
     if (!idIsKnown && committed.size() >= maxProducers) {
       return reject(
           ErrorCode.THROTTLED,
           id
-              + " is new, but this partition already remembers "
+              + ": the partition already tracks "
               + committed.size()
               + " producers (limit "
               + maxProducers
-              + "); reuse producers, or wait until idle ones are forgotten");
+              + "). Reuse producers, or wait for idle ones to expire");
     }
     return new Decision.Accept<>();
   }
@@ -130,34 +116,33 @@ public final class ProducerTable<H> {
       return new Decision.Accept<>();
     }
     if (ahead > 0) {
-      return reject(
-          ErrorCode.OUT_OF_ORDER_SEQUENCE, id + ": the next sequence here is " + expected);
+      return reject(ErrorCode.OUT_OF_ORDER_SEQUENCE, id + ": expected sequence " + expected);
     }
     return reject(
         ErrorCode.SEQUENCE_BELOW_WINDOW,
         id
-            + ": the next sequence here is "
+            + ": expected sequence "
             + expected
-            + " and this batch is not one of the last "
+            + ". The batch is not among the last "
             + BatchWindow.CAPACITY
-            + ", so whether it was stored is not known");
+            + ", so its outcome is unknown");
   }
 
   private Decision<H> fenced(BatchId id, short epoch) {
     return reject(
-        ErrorCode.PRODUCER_FENCED, id + ": epoch " + epoch + " of this producer is in use");
+        ErrorCode.PRODUCER_FENCED, id + ": fenced by epoch " + epoch + " of the same producer");
   }
 
   private Decision<H> reject(ErrorCode code, String text) {
     return new Decision.Reject<>(code, text);
   }
 
-  /** The batch is about to be proposed. */
+  /** Records that a batch is about to be proposed. */
   public void accepted(BatchId id, H handle) {
     pendingProducers.accepted(id, handle);
   }
 
-  /** The batch was not proposed, for whatever reason: closes the lane. */
+  /** Records that a batch was not proposed, which blocks the producer's later batches. */
   public void rejected(BatchId id) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
     if (producer != null && id.epoch() < producer.epoch()) {
@@ -167,58 +152,53 @@ public final class ProducerTable<H> {
     int last = lastSequence(id, window(id, producer), state);
     if (last != Sequences.NONE
         && Sequences.distance(Sequences.next(last), id.firstSequence()) < 0) {
-      // Too old to be taken ever again: waiting for it would keep the lane closed for good.
+      // This sequence can never be accepted, so waiting for it would block the producer forever.
       pendingProducers.unblock(id);
     } else {
       pendingProducers.rejected(id);
     }
   }
 
-  /**
-   * The batch is committed.
-   *
-   * @return the handle it had here while in flight, or null
-   */
+  /** Records a committed batch and returns its in-flight handle, or null. */
   public H applied(BatchId id, long baseOffset, long term, long logTime) {
     committed.applied(id, baseOffset, term, logTime);
     return pendingProducers.applied(id);
   }
 
   /**
-   * The proposal failed.
+   * Records a failed proposal.
    *
-   * @param certainlyNotAppended false: it may still be applied, so it stays in flight
+   * @param certainlyNotAppended if false, the batch may still commit and stays in flight
    */
   public void failed(BatchId id, H handle, boolean certainlyNotAppended) {
     pendingProducers.failed(id, handle, certainlyNotAppended);
   }
 
-  /** Leadership of the same term goes on after an interruption. */
+  /** Handles leadership resuming in the same term after an aborted transfer. */
   public void resumed() {
     pendingProducers.resumed();
   }
 
-  /** Leadership is lost: forgets the leader's part, returns the handles that were in flight. */
+  /** Drops the leader-only state and returns the in-flight handles. */
   public List<H> clearPending() {
     return pendingProducers.clear();
   }
 
-  /** Forgets producers whose last batch has a smaller log time; returns how many. */
+  /** Removes the producers whose last batch is older than a log time, and returns their number. */
   public int expire(long idleSinceBefore) {
     return committed.expire(idleSinceBefore);
   }
 
-  /** Log time of the producer that has been idle longest; Long.MAX_VALUE when there is none. */
+  /** Returns the last log time of the longest-idle producer, or {@code Long.MAX_VALUE}. */
   public long oldestLogTime() {
     return committed.oldestLogTime();
   }
 
-  /** Producers remembered. */
   public int size() {
     return committed.size();
   }
 
-  /** Lanes of the leader's part: with batches in flight, and closed without any. */
+  /** Returns the number of producers with leader-only state. */
   public int pendingCount() {
     return pendingProducers.busyCount() + pendingProducers.idleCount();
   }

@@ -1,12 +1,9 @@
 package io.millrace.broker.state;
 
-/**
- * Arithmetic on producer sequences: 0 to 2^31 - 1, then 0 again, as in Kafka ({@code
- * DefaultRecordBatch.incrementSequence}).
- */
+/** Arithmetic on producer sequence numbers, which wrap from 2^31 - 1 to 0 as in Kafka. */
 public final class Sequences {
 
-  /** Marks "no sequence"; never a valid one. */
+  /** Stands for a missing sequence. */
   public static final int NONE = -1;
 
   private static final int MASK = Integer.MAX_VALUE;
@@ -14,20 +11,15 @@ public final class Sequences {
 
   private Sequences() {}
 
-  /** The sequence behind {@code sequence}. */
   public static int next(int sequence) {
     return (sequence + 1) & MASK;
   }
 
-  /** The sequence {@code count} places behind {@code sequence}. */
   public static int plus(int sequence, int count) {
     return (sequence + count) & MASK;
   }
 
-  /**
-   * How far {@code to} lies behind {@code from} on the ring; negative when it lies before. Exact
-   * while the two are less than 2^30 apart, which a window of five batches guarantees.
-   */
+  /** Returns {@code to - from} with wraparound. The two must be less than 2^30 apart. */
   public static int distance(int from, int to) {
     int forward = (to - from) & MASK;
     return forward > HALF ? forward - MASK - 1 : forward;

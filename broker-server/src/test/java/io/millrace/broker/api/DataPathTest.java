@@ -5,7 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
@@ -26,6 +28,7 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.TestEnvironments;
 import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -130,19 +133,19 @@ class DataPathTest {
     DeduplicatingErrorLog errors =
         new DeduplicatingErrorLog(LoggerFactory.getLogger(DataPathTest.class));
     RequestLimits limits = new RequestLimits(10, 10);
-    NetworkConfig config = NetworkConfig.defaults(256 << 20);
+    NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
     server =
         new NettyServer(
             config,
-            new Routes(
-                List.of(
-                    new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"),
-                    new ProduceHandler(lookup, timer, limits),
-                    new FetchHandler(fetches, lookup),
-                    new ListOffsetsHandler(lookup, readers, limits, errors),
-                    new DeleteRecordsHandler(lookup, timer, limits, errors))),
+            TestRoutes.handshake(SELF, config.maxFrameBytes(), null, hello -> {})
+                .add(ApiKind.PRODUCE, new ProduceHandler(lookup, timer, limits))
+                .add(ApiKind.FETCH, new FetchHandler(fetches, lookup))
+                .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers, limits))
+                .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer, limits)),
             new NetworkCounters(),
-            "path");
+            TestExecutors.of(1),
+            new NetworkFaults(),
+            null);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
     client = new RawClient(address);
     client.hello();

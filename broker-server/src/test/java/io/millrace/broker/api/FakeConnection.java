@@ -1,7 +1,6 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.security.PeerTranscript;
-import io.millrace.protocol.message.PeerChannel;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -12,7 +11,6 @@ final class FakeConnection implements Connection {
   final List<Runnable> closeActions = new ArrayList<>();
   Role role = Role.NEW;
   int peerBrokerId;
-  String clientName;
   Set<String> certificateNames;
   PeerTranscript challenge;
 
@@ -32,9 +30,8 @@ final class FakeConnection implements Connection {
   }
 
   @Override
-  public void acceptClient(String name) {
+  public void acceptClient() {
     role = Role.CLIENT;
-    clientName = name;
   }
 
   @Override
@@ -56,7 +53,7 @@ final class FakeConnection implements Connection {
   }
 
   @Override
-  public void acceptPeer(int brokerId, PeerChannel channel) {
+  public void acceptPeer(int brokerId) {
     role = Role.PEER;
     peerBrokerId = brokerId;
   }

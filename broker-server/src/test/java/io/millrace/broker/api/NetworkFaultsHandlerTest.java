@@ -47,9 +47,7 @@ class NetworkFaultsHandlerTest {
     RecordingResponder responder = new RecordingResponder();
     try {
       new NetworkFaultsHandler(1, allowed, faults, id -> id == 2 || id == 3)
-          .handle(
-              new RequestContext(new FakeConnection(), ApiKind.NETWORK_FAULTS, frame, 0),
-              responder);
+          .handle(new RequestContext(new FakeConnection(), frame), responder);
     } finally {
       frame.release();
       decoder.finishAndReleaseAll();

@@ -14,6 +14,7 @@ final class RecordingResponder implements Responder {
   volatile ErrorCode error;
   volatile String text;
   volatile boolean closed;
+  volatile Throwable failure;
 
   private synchronized void once() {
     if (header != null || error != null || silent) {
@@ -60,6 +61,12 @@ final class RecordingResponder implements Responder {
   public synchronized void failAndClose(ErrorCode code, String message) {
     fail(code, message);
     closed = true;
+  }
+
+  @Override
+  public void fail(Throwable cause) {
+    once();
+    failure = cause;
   }
 
   boolean hasResponded() {

@@ -19,21 +19,22 @@ class ConfigReferenceTest {
     StringBuilder page =
         new StringBuilder(
             """
-            # Configuration of a broker
+            # Broker configuration
 
-            A properties file (UTF-8), given with `--config`. An unknown key, a value outside its limits, or two values that contradict each other end the start with one line. Sizes are bytes, or whole
-            numbers with KiB, MiB or GiB. The effective values are logged at start with their origin.
+            The broker reads a UTF-8 properties file, given with `--config`. It does not start if a key is
+            unknown or a value is invalid. Sizes are bytes, or integers with KiB, MiB or GiB. The effective
+            values are logged at startup.
 
-            | key | | |
+            | Key | Required | Description |
             |---|---|---|
             """);
-    for (ConfigKey key : ConfigKey.values()) {
+    for (ConfigKey<?> key : BrokerConfig.keys()) {
       page.append("| `")
-          .append(key.key())
+          .append(key.name())
           .append("` | ")
           .append(key.required() ? "required" : "")
           .append(" | ")
-          .append(key.text())
+          .append(key.doc())
           .append(" |\n");
     }
     return page.toString();

@@ -3,6 +3,9 @@ package io.millrace.broker.net;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.TestExecutors;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
@@ -12,7 +15,6 @@ import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.channel.nio.NioIoHandler;
 import java.nio.ByteBuffer;
-import java.util.List;
 import java.util.Random;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -26,16 +28,18 @@ class GarbageTest {
 
   private static final long MAX_BYTES = 64 * 1024;
 
-  private final NetworkConfig config = NetworkConfig.defaults(256 << 20);
+  private final NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
   private final NetworkCounters counters = new NetworkCounters();
   private final CountingAllocator allocator = new CountingAllocator();
-  private final NetworkBudget outBudget = new NetworkBudget("out", config.outBytes());
+  private final ByteBudget outBudget = new ByteBudget(config.outBytes());
   private NettyServer server;
   private MultiThreadIoEventLoopGroup peerLoops;
 
   @BeforeEach
   void start() {
-    server = new NettyServer(config, new Routes(List.of()), counters, "garbage");
+    server =
+        new NettyServer(
+            config, new Routes(), counters, TestExecutors.of(1), new NetworkFaults(), null);
     peerLoops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
   }
 

@@ -4,13 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.api.DeduplicatingErrorLog;
-import io.millrace.broker.api.HelloHandler;
-import io.millrace.broker.api.PeerHelloHandler;
-import io.millrace.broker.api.PeerProofHandler;
-import io.millrace.broker.api.RaftHandler;
-import io.millrace.broker.api.RequestHandler;
+import io.millrace.broker.api.PeerApis;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.TestExecutors;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.transport.RaftTransport;
@@ -28,7 +26,6 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
@@ -43,7 +40,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
-import org.slf4j.LoggerFactory;
 
 /**
  * Strangers at the broker's port, over real sockets: each is closed at once, costs less than 64 KiB
@@ -71,7 +67,7 @@ class HostileBytesTest {
 
   @BeforeEach
   void start() throws IOException {
-    NetworkConfig defaults = NetworkConfig.defaults(256 << 20);
+    NetworkConfig defaults = NetworkConfig.from(TestConfigs.defaults());
     // So long that no timeout can be what closes a connection.
     NetworkConfig config =
         new NetworkConfig(
@@ -86,29 +82,20 @@ class HostileBytesTest {
             600_000,
             600_000);
     PeerCredentials credentials = new PeerCredentials(SECRET, null);
-    DeduplicatingErrorLog errors =
-        new DeduplicatingErrorLog(LoggerFactory.getLogger(HostileBytesTest.class));
-    List<RequestHandler> handlers = new ArrayList<>();
-    handlers.add(new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"));
-    handlers.add(new PeerHelloHandler(SELF, credentials));
-    handlers.add(
-        new PeerProofHandler(
-            credentials, (hello, remote) -> authenticated.incrementAndGet(), errors));
-    handlers.add(new RaftHandler(raft));
+    Routes routes =
+        TestRoutes.handshake(
+            SELF, config.maxFrameBytes(), credentials, hello -> authenticated.incrementAndGet());
+    Routes peerRoutes = new Routes();
+    new PeerApis(1, raft, null, null, null, null, null).register(peerRoutes);
+    routes.add(ApiKind.RAFT, peerRoutes.find(ApiKind.RAFT));
     for (ApiKind kind :
         List.of(ApiKind.METADATA_COMMAND, ApiKind.LEADER_ANNOUNCEMENT, ApiKind.TRANSFER_LEADER)) {
-      handlers.add(new TestHandler(kind, (request, responder) -> peerCalls.incrementAndGet()));
+      routes.add(kind, (request, responder) -> peerCalls.incrementAndGet());
     }
     raft.add(GROUP, (sender, message, responder) -> raftMessages.incrementAndGet());
     server =
         new NettyServer(
-            config,
-            new Routes(handlers),
-            counters,
-            "hostile",
-            new NetworkFaults(),
-            null,
-            allocator);
+            config, routes, counters, TestExecutors.of(1), new NetworkFaults(), null, allocator);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
   }
 

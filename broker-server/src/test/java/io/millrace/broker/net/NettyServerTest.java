@@ -4,15 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.api.DeduplicatingErrorLog;
-import io.millrace.broker.api.HelloHandler;
-import io.millrace.broker.api.PeerHelloHandler;
-import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FetchSlice;
@@ -49,7 +49,6 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.AbstractList;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
@@ -59,17 +58,18 @@ import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BiConsumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.slf4j.LoggerFactory;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Timeout(60)
 class NettyServerTest {
@@ -85,6 +85,7 @@ class NettyServerTest {
   private final PeerCredentials credentials = new PeerCredentials(SECRET, null);
   private final NetworkFaults faults = new NetworkFaults();
   private final UnpooledByteBufAllocator allocator = new UnpooledByteBufAllocator(true, false);
+  private final CompletableFuture<String> fatalError = new CompletableFuture<>();
   private NettyServer server;
   private InetSocketAddress address;
 
@@ -123,27 +124,32 @@ class NettyServerTest {
     return config(100, 64 << 20, 64 << 20, 4 << 20, 256);
   }
 
-  private void handle(ApiKind kind, BiConsumer<RequestContext, Responder> action) {
-    handlers.put(kind, new TestHandler(kind, action));
+  private void handle(ApiKind kind, RequestHandler handler) {
+    handlers.put(kind, handler);
   }
 
   private void start(NetworkConfig config) throws IOException {
-    handlers.put(ApiKind.HELLO, new HelloHandler(IDENTITY, config.maxFrameBytes(), 1, "test"));
-    handlers.put(ApiKind.PEER_HELLO, new PeerHelloHandler(IDENTITY, credentials));
-    handlers.put(
-        ApiKind.PEER_PROOF,
-        new PeerProofHandler(
+    Routes routes =
+        TestRoutes.handshake(
+            IDENTITY,
+            config.maxFrameBytes(),
             credentials,
-            (hello, remote) -> {
+            hello -> {
               if (hello.getBrokerId() == 9) {
                 throw new RequestRejectedException(
                     ErrorCode.INCARNATION_MISMATCH, "broker 9 has another incarnation");
               }
-            },
-            new DeduplicatingErrorLog(LoggerFactory.getLogger(NettyServerTest.class))));
+            });
+    handlers.forEach(routes::add);
     server =
         new NettyServer(
-            config, new Routes(handlers.values()), counters, "test", faults, null, allocator);
+            config,
+            routes,
+            counters,
+            new BrokerExecutors(1, new FatalErrorHandler(fatalError::complete)),
+            faults,
+            null,
+            allocator);
     address = server.start(ANY_PORT);
   }
 
@@ -994,32 +1000,23 @@ class NettyServerTest {
     await().until(() -> gauge("network.out.bytes") == 0);
   }
 
-  @Test
-  void anAnswerWithoutMemoryForItIsReleasedAndItsConnectionCloses() throws IOException {
-    AtomicInteger released = new AtomicInteger();
-    List<FetchSlice> noMemory =
-        new AbstractList<>() {
-          @Override
-          public FetchSlice get(int index) {
-            throw new OutOfMemoryError("Cannot reserve direct buffer memory");
-          }
-
-          @Override
-          public int size() {
-            return 1;
-          }
-        };
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void errorInHandlerIsFatal(boolean inFuture) throws Exception {
     handle(
-        ApiKind.FETCH,
-        (request, responder) ->
-            responder.respond(
-                FetchResponse.getDefaultInstance(), noMemory, released::incrementAndGet));
+        ApiKind.METADATA,
+        (request, responder) -> {
+          Error error = new OutOfMemoryError("injected");
+          if (!inFuture) {
+            throw error;
+          }
+          responder.respondWhenDone(CompletableFuture.failedFuture(error));
+        });
     start(config());
     try (RawClient client = connect()) {
-      client.send(ApiKind.FETCH, 2, FetchRequest.getDefaultInstance());
-      assertThat(client.isClosed()).isTrue();
+      client.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
+      assertThat(fatalError.get()).contains("OutOfMemoryError: injected");
     }
-    assertThat(released).hasValue(1);
   }
 
   @Test
@@ -1053,7 +1050,13 @@ class NettyServerTest {
   void anAddressInUseIsOneClearLine() throws IOException {
     start(config());
     try (NettyServer second =
-        new NettyServer(config(), new Routes(List.of()), new NetworkCounters(), "second")) {
+        new NettyServer(
+            config(),
+            new Routes(),
+            new NetworkCounters(),
+            TestExecutors.of(1),
+            new NetworkFaults(),
+            null)) {
       assertThatThrownBy(() -> second.start(address))
           .isInstanceOf(IOException.class)
           .hasMessageStartingWith(

@@ -2,10 +2,10 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.api.DeduplicatingErrorLog;
-import io.millrace.broker.api.PeerHelloHandler;
-import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.TestExecutors;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
@@ -18,13 +18,11 @@ import io.netty.channel.nio.NioIoHandler;
 import io.netty.util.HashedWheelTimer;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.slf4j.LoggerFactory;
 
 /** The connections to a broker that is there. */
 @Timeout(60)
@@ -36,20 +34,22 @@ class PeerNetworkTest {
   @Test
   void aDataConnectionOnWhichNothingComesBackIsOpenedAnew() throws Exception {
     PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
-    DeduplicatingErrorLog errors =
-        new DeduplicatingErrorLog(LoggerFactory.getLogger(PeerNetworkTest.class));
     // Each of the two connections once, and the one for data once more.
     CountDownLatch opened = new CountDownLatch(3);
     Routes handlers =
-        new Routes(
-            List.of(
-                new PeerHelloHandler(OTHER, credentials),
-                new PeerProofHandler(credentials, (hello, remote) -> opened.countDown(), errors),
-                new TestHandler(ApiKind.RAFT, (request, responder) -> {})));
+        TestRoutes.handshake(OTHER, 1 << 20, credentials, hello -> opened.countDown())
+            .add(ApiKind.RAFT, (request, responder) -> {});
     EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
     HashedWheelTimer timer = new HashedWheelTimer();
-    NetworkConfig config = NetworkConfig.defaults(256 << 20);
-    try (NettyServer server = new NettyServer(config, handlers, new NetworkCounters(), "peers")) {
+    NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
+    try (NettyServer server =
+        new NettyServer(
+            config,
+            handlers,
+            new NetworkCounters(),
+            TestExecutors.of(1),
+            new NetworkFaults(),
+            null)) {
       InetSocketAddress address =
           server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
       try (PeerNetwork network =

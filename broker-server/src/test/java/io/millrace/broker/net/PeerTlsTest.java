@@ -5,12 +5,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.TestCertificates;
-import io.millrace.broker.api.DeduplicatingErrorLog;
-import io.millrace.broker.api.HelloHandler;
-import io.millrace.broker.api.PeerHelloHandler;
-import io.millrace.broker.api.PeerProofHandler;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.config.PeerTlsFiles;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.TestSlices;
@@ -48,7 +47,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.slf4j.LoggerFactory;
 
 /** Which connections a broker takes when TLS is configured for the brokers. */
 @Timeout(60)
@@ -82,37 +80,32 @@ class PeerTlsTest {
   void start() throws Exception {
     PeerTls tls = PeerTls.load(own, 1);
     PeerCredentials credentials = new PeerCredentials(SECRET, tls);
-    NetworkConfig config = NetworkConfig.defaults(256 << 20);
-    DeduplicatingErrorLog errors =
-        new DeduplicatingErrorLog(LoggerFactory.getLogger(PeerTlsTest.class));
+    NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
     Path file = Files.write(dir.resolve("segment"), new byte[1 << 20]);
     TestSlices.OpenFile segment = new TestSlices.OpenFile(new LocalDisk(), file);
     Routes handlers =
-        new Routes(
-            List.of(
-                new HelloHandler(SELF, config.maxFrameBytes(), 1, "test"),
-                new PeerHelloHandler(SELF, credentials),
-                new PeerProofHandler(credentials, (hello, remote) -> {}, errors),
-                new TestHandler(
-                    ApiKind.RAFT,
-                    (request, responder) -> {
-                      raftThreads.add(Thread.currentThread().getName());
-                      responder.respond(
-                          RaftResponseHeader.getDefaultInstance(), request.payload().copy());
-                    }),
-                new TestHandler(
-                    ApiKind.FETCH,
-                    (request, responder) -> {
-                      try {
-                        var slice = segment.slice(0, 1 << 20);
-                        responder.respond(
-                            FetchResponse.getDefaultInstance(), List.of(slice), slice::release);
-                      } catch (IOException failed) {
-                        throw new java.io.UncheckedIOException(failed);
-                      }
-                    })));
+        TestRoutes.handshake(SELF, config.maxFrameBytes(), credentials, hello -> {})
+            .add(
+                ApiKind.RAFT,
+                (request, responder) -> {
+                  raftThreads.add(Thread.currentThread().getName());
+                  responder.respond(
+                      RaftResponseHeader.getDefaultInstance(), request.payload().copy());
+                })
+            .add(
+                ApiKind.FETCH,
+                (request, responder) -> {
+                  try {
+                    var slice = segment.slice(0, 1 << 20);
+                    responder.respond(
+                        FetchResponse.getDefaultInstance(), List.of(slice), slice::release);
+                  } catch (IOException failed) {
+                    throw new java.io.UncheckedIOException(failed);
+                  }
+                });
     server =
-        new NettyServer(config, handlers, counters, "tls", new NetworkFaults(), tls, allocator);
+        new NettyServer(
+            config, handlers, counters, TestExecutors.of(1), new NetworkFaults(), tls, allocator);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
   }
 

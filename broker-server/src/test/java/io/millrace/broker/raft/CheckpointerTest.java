@@ -3,6 +3,7 @@ package io.millrace.broker.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
@@ -48,7 +49,7 @@ class CheckpointerTest {
             log,
             CheckpointStore.open(disk, DIRECTORY),
             new ConfigurationHistory(),
-            RaftSettings.defaults(),
+            RaftSettings.from(TestConfigs.defaults()),
             0,
             new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18)),
             () -> ByteString.copyFromUtf8("state"),

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
@@ -198,7 +199,7 @@ class PrefixTruncatorTest {
             log,
             checkpoints,
             configurations,
-            RaftSettings.defaults(),
+            RaftSettings.from(TestConfigs.defaults()),
             checkpoint == null ? 0 : checkpoint.getIndex(),
             space,
             () -> ByteString.copyFromUtf8("state"),

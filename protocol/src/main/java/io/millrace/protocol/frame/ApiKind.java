@@ -78,8 +78,8 @@ import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
 
 /**
- * Every kind of request, with the messages of its header. Codes below 100 are for clients, from 100
- * between brokers; they are never reused. Every response has a ResponseContext as field 1.
+ * The request kinds and their header types. Clients use codes below 100, and brokers use the rest.
+ * Codes are never reused.
  */
 public enum ApiKind {
   HELLO(1, HelloRequest.parser(), HelloResponse.parser()),
@@ -151,7 +151,7 @@ public enum ApiKind {
     return response;
   }
 
-  /** Null when no kind has this code. */
+  /** Returns the kind with this code, or null. */
   public static ApiKind of(int code) {
     return code >= 0 && code < BY_CODE.length ? BY_CODE[code] : null;
   }

@@ -8,12 +8,8 @@ import io.netty.util.ReferenceCounted;
 import java.io.IOException;
 
 /**
- * One received frame.
- *
- * <p>Owns: one reference to the bytes of the frame; reference counting is that of the bytes. The
- * receiver releases it exactly once, after which header and payload are gone.
- *
- * <p>Threads: none of its own; it may be handed to another thread.
+ * A received frame. It holds one reference to its buffer, and the receiver must release it exactly
+ * once. It may be handed to another thread.
  */
 public final class Frame implements ReferenceCounted {
 
@@ -24,7 +20,7 @@ public final class Frame implements ReferenceCounted {
   private final int headerStart;
   private final int headerBytes;
 
-  /** Takes over the reference to {@code body}, whose header lies at an absolute index. */
+  /** Takes ownership of {@code body}. {@code headerStart} is an absolute index into it. */
   Frame(
       int kindCode,
       boolean response,
@@ -44,7 +40,7 @@ public final class Frame implements ReferenceCounted {
     return kindCode;
   }
 
-  /** Null when this version does not know the kind. */
+  /** Returns the request kind, or null if this version does not know it. */
   public ApiKind kind() {
     return ApiKind.of(kindCode);
   }
@@ -57,7 +53,7 @@ public final class Frame implements ReferenceCounted {
     return correlation;
   }
 
-  /** Parses the header out of the receive buffer, without a copy between. */
+  /** Parses the header directly from the receive buffer. */
   public <M extends Message> M header(Parser<M> parser) throws MalformedFrameException {
     try {
       CodedInputStream in = CodedInputStream.newInstance(body.nioBuffer(headerStart, headerBytes));
@@ -66,11 +62,11 @@ public final class Frame implements ReferenceCounted {
       return message;
     } catch (IOException e) {
       throw MalformedFrameException.header(
-          "header of "
+          "Header of "
               + describeKind()
               + " ("
               + headerBytes
-              + " bytes) is no valid message: "
+              + " bytes) cannot be parsed: "
               + e.getMessage(),
           e,
           this);
@@ -85,12 +81,12 @@ public final class Frame implements ReferenceCounted {
     return body.writerIndex() - headerStart - headerBytes;
   }
 
-  /** Bytes that this frame keeps in memory. */
+  /** Returns the frame's size without its fixed prefix. */
   public int bodyBytes() {
     return body.readableBytes();
   }
 
-  /** A new view of the payload, not retained: it lives as long as this frame. */
+  /** Returns a view of the payload that is valid until this frame is released. */
   public ByteBuf payload() {
     return body.slice(headerStart + headerBytes, payloadBytes());
   }

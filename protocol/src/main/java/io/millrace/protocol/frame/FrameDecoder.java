@@ -20,29 +20,23 @@ import java.util.List;
 import java.util.function.IntSupplier;
 
 /**
- * Cuts the received bytes into {@link Frame}s.
+ * Splits a byte stream into {@link Frame}s, which are slices of the receive buffer.
  *
- * <p>Owns: the bytes of the frame that is not complete yet; never more than the limit, plus one
- * read of the socket. A complete frame is a slice of the receive buffer and belongs to the next
- * handler.
+ * <p>Each field is validated as soon as it arrives, and the length is validated before memory is
+ * allocated. The decoder buffers at most one frame plus one socket read.
  *
- * <p>Threads: the event loop of its channel.
- *
- * <p>Errors: every field is checked as soon as its bytes are there, the length before any memory is
- * taken for it. A violation is a {@link MalformedFrameException} through exceptionCaught, after all
- * frames before it were delivered; what follows on the connection is dropped unread. The owner of
- * the channel closes it.
+ * <p>Invalid input raises {@link MalformedFrameException} after all earlier frames are delivered.
+ * Further input is discarded, and the channel's owner must close it.
  */
 public final class FrameDecoder extends ByteToMessageDecoder {
 
   /**
-   * A frame up to this size gets its whole buffer at once, so that it is not copied again each time
-   * the buffer grows. Larger ones grow with what was really received: a peer that only claims a
-   * length cannot make us take the memory.
+   * Frames up to this size are allocated at once to avoid repeated copying. Larger buffers grow
+   * with the received data, so a false length cannot allocate much memory.
    */
   static final int WHOLE_BUFFER_BYTES = 4 << 20;
 
-  /** Room behind an incomplete frame for the start of the next: the usual largest socket read. */
+  /** Extra capacity for the start of the next frame, equal to the largest socket read. */
   private static final int READ_AHEAD_BYTES = 64 << 10;
 
   private final IntSupplier maxFrameBytes;
@@ -50,18 +44,16 @@ public final class FrameDecoder extends ByteToMessageDecoder {
   private boolean broken;
 
   /**
-   * @param maxFrameBytes limit of the length field, asked anew for every frame: small before the
-   *     peer has said who it is, larger after
+   * Creates a decoder.
+   *
+   * @param maxFrameBytes supplies the length limit for each frame, which rises after the handshake
    */
   public FrameDecoder(IntSupplier maxFrameBytes) {
     this.maxFrameBytes = maxFrameBytes;
     setCumulator(this::cumulate);
   }
 
-  /**
-   * Size of the frame whose rest is still missing, with its prefix; 0 between frames and while the
-   * prefix is incomplete. The owner of the channel can reserve memory for it before reading on.
-   */
+  /** Returns the full size of the partly received frame, or 0 if no length is pending. */
   public int pendingFrameBytes() {
     return pendingFrameBytes;
   }
@@ -71,7 +63,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     int missing = pendingFrameBytes - cumulation.readableBytes();
     if (missing > cumulation.maxFastWritableBytes() && pendingFrameBytes <= WHOLE_BUFFER_BYTES) {
       try {
-        // A stranger, whose frames are small, gets no room to read ahead either.
+        // The small limit before the handshake also bounds the extra capacity.
         int readAhead = Math.min(READ_AHEAD_BYTES, maxFrameBytes.getAsInt());
         target = alloc.buffer(pendingFrameBytes + readAhead);
       } catch (Throwable t) {
@@ -128,29 +120,28 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     return readFrame(in, kindCode, response, correlation, length);
   }
 
-  /** Refuses garbage at its first wrong byte. */
+  /** Rejects foreign protocols at the first invalid byte. */
   private static void checkPrefix(ByteBuf in, int start, int available) {
     if (available >= 1 && in.getByte(start) != (byte) (MAGIC >>> 8)
         || available >= 2 && in.getByte(start + 1) != (byte) MAGIC) {
       throw MalformedFrameException.garbage(
           ErrorCode.MALFORMED_REQUEST,
-          "bytes do not start with the frame magic 0x4D52; this port speaks the Millrace protocol"
-              + " only");
+          "Missing frame magic 0x4D52. This port serves only the Millrace protocol");
     }
     if (available > VERSION_OFFSET && in.getByte(start + VERSION_OFFSET) != VERSION) {
       throw MalformedFrameException.garbage(
           ErrorCode.UNSUPPORTED_VERSION,
-          "frame version "
+          "Frame version "
               + in.getUnsignedByte(start + VERSION_OFFSET)
-              + " is not supported; supported: "
+              + " is not supported. Use version "
               + VERSION);
     }
     if (available > FLAGS_OFFSET && (in.getByte(start + FLAGS_OFFSET) & ~FLAG_RESPONSE) != 0) {
       throw MalformedFrameException.garbage(
           ErrorCode.MALFORMED_REQUEST,
-          "frame flags 0x"
+          "Frame flags 0x"
               + Integer.toHexString(in.getUnsignedByte(start + FLAGS_OFFSET))
-              + " hold bits that this version does not know; known: 0x1");
+              + " are not supported. Only 0x1 is defined");
     }
   }
 
@@ -159,14 +150,14 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     if (length > limit) {
       throw MalformedFrameException.rejected(
           ErrorCode.FRAME_TOO_LARGE,
-          "frame of " + length + " bytes is over the limit of " + limit + " on this connection",
+          "Frame of " + length + " bytes exceeds the limit of " + limit + " on this connection",
           kindCode,
           correlation);
     }
     if (length < 1) {
       throw MalformedFrameException.rejected(
           ErrorCode.MALFORMED_REQUEST,
-          "frame length 0; at least 1 byte (the header length) is needed",
+          "Frame length 0 is invalid. The minimum is 1",
           kindCode,
           correlation);
     }
@@ -185,7 +176,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
       if (at == end || at - start == MAX_VARINT_BYTES) {
         throw MalformedFrameException.rejected(
             ErrorCode.MALFORMED_REQUEST,
-            "header length is no varint of 1 to 5 bytes inside a frame of " + length + " bytes",
+            "Invalid header length varint in a frame of " + length + " bytes",
             kindCode,
             correlation);
       }
@@ -196,9 +187,9 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     if (headerBytes > end - at) {
       throw MalformedFrameException.rejected(
           ErrorCode.MALFORMED_REQUEST,
-          "header length "
+          "Header length "
               + headerBytes
-              + " is over the "
+              + " exceeds the "
               + (end - at)
               + " bytes left in the frame",
           kindCode,

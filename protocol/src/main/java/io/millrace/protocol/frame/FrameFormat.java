@@ -29,7 +29,7 @@ public final class FrameFormat {
   public static final int CORRELATION_OFFSET = 6;
   public static final int LENGTH_OFFSET = 10;
 
-  /** Bytes up to and including the length field; the length does not count them. */
+  /** The size of the fixed fields, which the length field does not count. */
   public static final int PREFIX_BYTES = 14;
 
   static final int MAX_VARINT_BYTES = 5;

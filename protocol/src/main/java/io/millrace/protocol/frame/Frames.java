@@ -12,17 +12,13 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 
-/**
- * Encodes frames; the layout is in {@link FrameFormat}.
- *
- * <p>Owns: nothing; the returned buffer is the caller's. Threads: any.
- */
+/** Encodes frames in the {@link FrameFormat}. The caller owns the returned buffers. */
 public final class Frames {
 
   private Frames() {}
 
   /**
-   * A whole frame. Takes over {@code payloadOrNull}, also when it throws; its bytes are not copied.
+   * Encodes a frame without copying the payload. Takes ownership of the payload even on failure.
    */
   public static ByteBuf encode(
       ByteBufAllocator alloc,
@@ -59,10 +55,7 @@ public final class Frames {
         .addFlattenedComponents(true, payloadOrNull);
   }
 
-  /**
-   * Everything up to the payload; the caller writes exactly {@code payloadBytes} behind it, for
-   * example as file regions.
-   */
+  /** Encodes a frame up to its payload. The caller must then write exactly {@code payloadBytes}. */
   public static ByteBuf encodePrefix(
       ByteBufAllocator alloc,
       ApiKind kind,
@@ -73,13 +66,13 @@ public final class Frames {
     return prefix(alloc, kind.code(), response, correlation, header, payloadBytes);
   }
 
-  /** A response that carries nothing but an error; correct for every kind. */
+  /** Encodes a response that contains only an error. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc, ApiKind kind, int correlation, ErrorCode code, String text) {
     return errorResponse(alloc, kind.code(), correlation, code, text);
   }
 
-  /** As above, for a kind that this version may not know. */
+  /** Encodes an error response for a request kind that may be unknown. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc, int kindCode, int correlation, ErrorCode code, String text) {
     ResponseContext context =
@@ -87,7 +80,7 @@ public final class Frames {
     return errorResponse(alloc, kindCode, correlation, context);
   }
 
-  /** As above, with a context that also holds a throttle time or a metadata index. */
+  /** Encodes a response that contains only the given context. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc, int kindCode, int correlation, ResponseContext context) {
     BareResponse header = BareResponse.newBuilder().setContext(context).build();
@@ -106,11 +99,11 @@ public final class Frames {
     long length = (long) varintBytes + headerBytes + payloadBytes;
     if (payloadBytes < 0 || length > Integer.MAX_VALUE - FrameFormat.PREFIX_BYTES) {
       throw new IllegalArgumentException(
-          "frame of "
+          "Frame of "
               + headerBytes
               + " header and "
               + payloadBytes
-              + " payload bytes does not fit into 2 GiB");
+              + " payload bytes exceeds 2 GiB");
     }
     int tailBytes = varintBytes + headerBytes;
     int totalBytes = FrameFormat.PREFIX_BYTES + tailBytes;

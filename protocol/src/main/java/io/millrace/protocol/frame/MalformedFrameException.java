@@ -4,11 +4,10 @@ import io.millrace.common.ErrorCode;
 import io.netty.handler.codec.DecoderException;
 
 /**
- * Bytes that are no frame, or a frame whose header is no message of its kind.
+ * Invalid framing, or a header that cannot be parsed.
  *
- * <p>Errors: {@link #boundaryLost()} says whether the connection can go on. Thrown by {@link
- * FrameDecoder} it is true: the owner of the channel answers if {@link #requestKnown()} and closes.
- * Thrown by {@link Frame#header} it is false: the frame was whole, an error answer is enough.
+ * <p>After a framing error from {@link FrameDecoder}, the connection must be closed. After a parse
+ * error from {@link Frame#header}, it is still usable.
  */
 public final class MalformedFrameException extends DecoderException {
 
@@ -60,12 +59,12 @@ public final class MalformedFrameException extends DecoderException {
     return code;
   }
 
-  /** True when the next frame cannot be found any more: the connection must be closed. */
+  /** Returns whether the next frame can no longer be located. */
   public boolean boundaryLost() {
     return boundaryLost;
   }
 
-  /** Whether {@link #kindCode()} and {@link #correlation()} were read. */
+  /** Returns whether {@link #kindCode()} and {@link #correlation()} are valid. */
   public boolean requestKnown() {
     return requestKnown;
   }

@@ -92,15 +92,17 @@ public final class BrokerCommand {
       var disk = new LocalDisk();
       validate(config, disk);
 
-      Path secret = config.secretFile();
+      Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
-      List<Integer> voters = join ? List.of() : List.copyOf(config.clusterBrokers().keySet());
-      DataDirectory.format(disk, config.dataDir(), id, config.brokerId(), voters);
+      List<Integer> voters =
+          join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
+      DataDirectory.format(
+          disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
 
       var fields = new LinkedHashMap<String, Object>();
       fields.put("clusterId", id);
-      fields.put("brokerId", config.brokerId());
-      fields.put("dataDirectory", config.dataDir().toString());
+      fields.put("brokerId", config.get(BrokerConfig.BROKER_ID));
+      fields.put("dataDirectory", config.get(BrokerConfig.DATA_DIR).toString());
       if (secret != null) {
         fields.put("secretFile", secret.toAbsolutePath().toString());
         fields.put("secret", secretCreated ? "new" : "existing");
@@ -115,17 +117,20 @@ public final class BrokerCommand {
     }
 
     private void validate(BrokerConfig config, Disk disk) {
-      if (!config.clusterBrokers().containsKey(config.brokerId())) {
+      if (!config
+          .get(BrokerConfig.CLUSTER_BROKERS)
+          .containsKey(config.get(BrokerConfig.BROKER_ID))) {
         throw new CommandException(
             "%s: cluster.brokers must include this broker as %d@host:port",
-            file.path, config.brokerId());
+            file.path, config.get(BrokerConfig.BROKER_ID));
       }
-      if (DataDirectory.isFormatted(disk, config.dataDir())) {
+      if (DataDirectory.isFormatted(disk, config.get(BrokerConfig.DATA_DIR))) {
         throw new CommandException(
-            "%s is already formatted; start the broker or change data.dir", config.dataDir());
+            "%s is already formatted; start the broker or change data.dir",
+            config.get(BrokerConfig.DATA_DIR));
       }
-      Path secret = config.secretFile();
-      if (secret == null && config.clusterBrokers().size() > 1) {
+      Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
+      if (secret == null && config.get(BrokerConfig.CLUSTER_BROKERS).size() > 1) {
         throw new CommandException(
             "%s: cluster.secret.file is required for more than one broker", file.path);
       }

@@ -12,13 +12,12 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * One group at one index of the metadata log: members and what each shall hold.
+ * The replicated state of a consumer group: its members and their target assignments.
  *
- * @param epoch of the entry that made it so
- * @param members by id
- * @param topics that the group was subscribed to, with the number of partitions that each had when
- *     that began
- * @param subscriptions of the members, each once; of the last ones when there are none now
+ * @param epoch the group epoch, normally the index of the last update in the metadata log
+ * @param members the members by id
+ * @param topics every topic that the group has subscribed to, with its partition count at that time
+ * @param subscriptions the members' distinct subscriptions; an empty group keeps its last ones
  */
 public record ConsumerGroupEntry(
     String name,
@@ -34,7 +33,7 @@ public record ConsumerGroupEntry(
     subscriptions = List.copyOf(subscriptions);
   }
 
-  /** The member with a static id, or null. */
+  /** Returns the static member with this instance id, or null. */
   public MemberEntry byInstance(String instance) {
     if (!instance.isEmpty()) {
       for (MemberEntry member : members.values()) {
@@ -46,21 +45,21 @@ public record ConsumerGroupEntry(
     return null;
   }
 
-  /** True if somebody was subscribed to a topic of this name, whether it existed or not. */
+  /** Returns whether any subscription matches the topic name. */
   public boolean covers(String topic) {
     return subscriptions.stream().anyMatch(subscription -> subscription.covers(topic));
   }
 
-  /** True when the partition appeared after the group had subscribed to its topic. */
+  /** Returns whether the partition was created after the group subscribed to its topic. */
   public boolean startsAtBeginning(GroupPartition partition) {
     return partition.partition() >= topics.getOrDefault(partition.topicId(), Integer.MAX_VALUE);
   }
 
   /**
-   * Applies an entry of the metadata log.
+   * Applies an update from the metadata log.
    *
-   * @param current null = the group is not known
-   * @return null when another entry came in between: nothing changes
+   * @param current the current state, or null for a new group
+   * @return the new state, or null if the update expected another epoch
    */
   public static ConsumerGroupEntry apply(
       ConsumerGroupEntry current, long index, UpdateGroup command) {
@@ -89,7 +88,7 @@ public record ConsumerGroupEntry(
         entry.name, epoch, entry.assignor, members, entry.topics, entry.subscriptions);
   }
 
-  /** The command that would make a group so, with this entry's epochs. */
+  /** Returns the update that produces this state. */
   public UpdateGroup.Builder toCommand() {
     GroupStateImage image = toImage();
     return UpdateGroup.newBuilder()
@@ -100,7 +99,7 @@ public record ConsumerGroupEntry(
         .addAllSubscriptions(image.getSubscriptionsList());
   }
 
-  /** Equal entries have equal bytes. */
+  /** Returns the checkpoint form. Equal states serialize to equal bytes. */
   public GroupStateImage toImage() {
     GroupStateImage.Builder image =
         GroupStateImage.newBuilder().setGroup(name).setEpoch(epoch).setAssignor(assignor);
@@ -115,9 +114,7 @@ public record ConsumerGroupEntry(
     return image.build();
   }
 
-  /**
-   * @throws IllegalArgumentException if the image is not readable
-   */
+  /** Restores a group from its image, or throws {@link IllegalArgumentException}. */
   public static ConsumerGroupEntry of(GroupStateImage image) {
     NavigableMap<String, MemberEntry> members = new TreeMap<>();
     for (MemberImage member : image.getMembersList()) {
@@ -127,7 +124,8 @@ public record ConsumerGroupEntry(
     for (GroupTopicImage topic : image.getTopicsList()) {
       UUID id = GroupPartition.topicId(topic.getTopicId());
       if (id == null) {
-        throw new IllegalArgumentException("topic of group " + image.getGroup() + " has no id");
+        throw new IllegalArgumentException(
+            "Group " + image.getGroup() + " has an invalid topic id");
       }
       topics.put(id, topic.getPartitions());
     }

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 
-/** A partition of a topic, in the order in which assignments list them. */
+/** A partition in a consumer group's assignment, ordered by topic id and partition number. */
 public record GroupPartition(UUID topicId, int partition) implements Comparable<GroupPartition> {
 
   private static final int UUID_BYTES = 16;
@@ -15,7 +15,7 @@ public record GroupPartition(UUID topicId, int partition) implements Comparable<
     return byTopic != 0 ? byTopic : Integer.compare(partition, other.partition);
   }
 
-  /** Null when the bytes are no topic id. */
+  /** Parses a topic id, or returns null if the length is wrong. */
   public static UUID topicId(ByteString bytes) {
     if (bytes.size() != UUID_BYTES) {
       return null;

@@ -12,15 +12,14 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * One member of a group, as the metadata log has it.
+ * The replicated state of a consumer group member.
  *
- * @param id of this life of a consumer
- * @param instance the same over restarts; empty = none
- * @param releaseMillis how long it may take to release a partition; 0 = any time
- * @param assignor that it asks for
- * @param target what it shall hold, with the epochs to claim it with
- * @param releasing what it may still hold though it is not its target any more, with the epochs of
- *     these claims
+ * @param id the member id, which changes when the consumer restarts
+ * @param instance the static instance id (KIP-345), or empty
+ * @param releaseMillis the time allowed for releasing a revoked partition; 0 means unlimited
+ * @param assignor the member's preferred assignor
+ * @param target the target assignment, with claim epochs
+ * @param releasing revoked partitions that the member may still own, with claim epochs
  */
 public record MemberEntry(
     String id,
@@ -53,7 +52,7 @@ public record MemberEntry(
         newReleasing);
   }
 
-  /** For static members their instance, which outlives them. */
+  /** Returns the sort key for assignors. For a static member it is stable across restarts. */
   public String orderKey() {
     return instance.isEmpty() ? id : instance;
   }
@@ -110,7 +109,7 @@ public record MemberEntry(
     for (OwnedTopicImage topic : images) {
       UUID topicId = GroupPartition.topicId(topic.getTopicId());
       if (topicId == null || topic.getPartitionsCount() != topic.getEpochsCount()) {
-        throw new IllegalArgumentException("assignment of a group is not readable: " + topic);
+        throw new IllegalArgumentException("Invalid stored group assignment: " + topic);
       }
       for (int i = 0; i < topic.getPartitionsCount(); i++) {
         partitions.put(new GroupPartition(topicId, topic.getPartitions(i)), topic.getEpochs(i));

@@ -5,11 +5,11 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Topics that a member wants: by name, and by pattern.
+ * The topics that a consumer group member subscribes to.
  *
- * @param topics names, and patterns that {@code excluded} does not concern
- * @param patterns {@code *} stands for any characters, {@code ?} for one; the whole name must match
- * @param excluded patterns of names that {@code patterns} never match
+ * @param topics names, or patterns to which {@code excluded} does not apply
+ * @param patterns globs for the whole name: {@code *} matches any characters and {@code ?} one
+ * @param excluded globs to subtract from {@code patterns}
  */
 public record Subscription(List<String> topics, List<String> patterns, List<String> excluded) {
 
@@ -32,7 +32,7 @@ public record Subscription(List<String> topics, List<String> patterns, List<Stri
             && excluded.stream().noneMatch(pattern -> matches(pattern, topic)));
   }
 
-  /** In time pattern times name at most, whatever the pattern: a member must not stop others. */
+  /** Matches a glob in O(pattern * name) time, so a hostile pattern cannot stall the broker. */
   public static boolean matches(String pattern, String name) {
     int p = 0;
     int n = 0;

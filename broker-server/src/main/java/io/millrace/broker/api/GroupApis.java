@@ -1,0 +1,330 @@
+package io.millrace.broker.api;
+
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.group.Heartbeat;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ClaimPartition;
+import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.ClaimResponse;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.CommitRequest;
+import io.millrace.protocol.message.CommitResponse;
+import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupDescribeRequest;
+import io.millrace.protocol.message.GroupEraseRequest;
+import io.millrace.protocol.message.GroupEraseResponse;
+import io.millrace.protocol.message.GroupEraseResult;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupListResponse;
+import io.millrace.protocol.message.GroupListing;
+import io.millrace.protocol.message.GroupResetRequest;
+import io.millrace.protocol.message.OffsetFetchPartition;
+import io.millrace.protocol.message.OffsetFetchRequest;
+import io.millrace.protocol.message.OffsetFetchResponse;
+import io.millrace.protocol.message.OffsetFetchResult;
+import io.netty.util.Timer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
+
+/**
+ * Handles consumer group requests. Membership requests go to the coordinator. Claims and offsets go
+ * to the partitions that this broker leads.
+ *
+ * @param caughtUp whether the local metadata has caught up with the leader since startup
+ * @param readers runs work that takes log locks
+ */
+public record GroupApis(
+    int brokerId,
+    GroupRuntime coordinator,
+    MetadataService metadata,
+    BooleanSupplier caughtUp,
+    LeaderDirectory leaders,
+    PartitionLookup partitions,
+    GroupRetention retention,
+    Timer timer,
+    Executor readers,
+    RequestLimits limits) {
+
+  /** Keeps a page at a few megabytes, even if every group has the maximum number of ranges. */
+  private static final int GROUPS_PER_PAGE = 200;
+
+  private static final long NEVER = -1;
+
+  public void register(Routes routes) {
+    routes.add(ApiKind.GROUP_HEARTBEAT, this::heartbeat);
+    routes.add(ApiKind.GROUP_DESCRIBE, this::describe);
+    routes.add(ApiKind.GROUP_RESET, this::reset);
+    routes.add(ApiKind.GROUP_DELETE, this::delete);
+    routes.add(ApiKind.GROUP_LIST, this::list);
+    routes.add(ApiKind.CLAIM, this::claim);
+    routes.add(ApiKind.COMMIT, this::commit);
+    routes.add(ApiKind.GROUP_ERASE, this::erase);
+    routes.add(ApiKind.OFFSET_FETCH, this::fetchOffsets);
+  }
+
+  private void heartbeat(RequestContext request, Responder responder) {
+    GroupHeartbeatRequest header = request.header(GroupHeartbeatRequest.parser());
+    ErrorInfo error = Heartbeat.validate(header);
+    if (error != null) {
+      responder.respond(Errors.response(error));
+      return;
+    }
+    coordinator.heartbeat(Heartbeat.of(header, request.connection().remote()), responder::respond);
+  }
+
+  private void describe(RequestContext request, Responder responder) {
+    String group = request.header(GroupDescribeRequest.parser()).getGroup();
+    coordinator.describe(group, responder::respond);
+  }
+
+  private void reset(RequestContext request, Responder responder) {
+    GroupResetRequest header = request.header(GroupResetRequest.parser());
+    checkName(header.getGroup());
+    coordinator.reset(header, responder::respond);
+  }
+
+  private void delete(RequestContext request, Responder responder) {
+    GroupDeleteRequest header = request.header(GroupDeleteRequest.parser());
+    checkName(header.getGroup());
+    coordinator.delete(header, responder::respond);
+  }
+
+  private void list(RequestContext request, Responder responder) {
+    coordinator.list(
+        groups -> responder.execute(readers, () -> responder.respond(listWithLag(groups))));
+  }
+
+  /** Merges the coordinator's groups (null on other brokers) with those of local leaders. */
+  private GroupListResponse listWithLag(List<GroupListing> coordinated) {
+    Map<String, GroupListing.Builder> groups = new TreeMap<>();
+    if (coordinated != null) {
+      for (GroupListing group : coordinated) {
+        groups.put(group.getGroup(), group.toBuilder().setRetentionLeftMillis(NEVER));
+      }
+    }
+    for (Partition partition : ledPartitions()) {
+      for (String name : partition.groups().names()) {
+        groups.putIfAbsent(
+            name, GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER));
+        addLag(groups.get(name), readOffsets(name, partition));
+      }
+    }
+    GroupListResponse.Builder response =
+        GroupListResponse.newBuilder().setBrokerId(brokerId).setCoordinator(coordinated != null);
+    groups.values().forEach(response::addGroups);
+    return response.build();
+  }
+
+  private static void addLag(GroupListing.Builder group, OffsetFetchResult offsets) {
+    if (offsets.getCommitted()) {
+      group.setPartitions(group.getPartitions() + 1);
+      group.setLagRecords(group.getLagRecords() + offsets.getLagRecords());
+      group.setLagMillis(Math.max(group.getLagMillis(), offsets.getLagMillis()));
+      long left = offsets.getRetentionLeftMillis();
+      // As an unsigned number, NEVER is larger than any duration.
+      if (Long.compareUnsigned(left, group.getRetentionLeftMillis()) < 0) {
+        group.setRetentionLeftMillis(left);
+      }
+    }
+  }
+
+  private void claim(RequestContext request, Responder responder) {
+    ClaimRequest header = request.header(ClaimRequest.parser());
+    check(header.getGroup(), header.getPartitionsCount());
+    var writes = new PartitionWrites<ClaimResult>(partitions, timer, header.getContext());
+    for (ClaimPartition item : header.getPartitionsList()) {
+      writes.start(
+          item.getTopicId(),
+          item.getPartition(),
+          (partition, done) ->
+              PartitionMessages.claim(partition, header.getGroup(), header.getMember(), item, done),
+          error ->
+              ClaimResult.newBuilder()
+                  .setTopicId(item.getTopicId())
+                  .setPartition(item.getPartition())
+                  .setError(error)
+                  .build());
+    }
+    writes.respond(responder, results -> ClaimResponse.newBuilder().addAllResults(results).build());
+  }
+
+  private void commit(RequestContext request, Responder responder) {
+    CommitRequest header = request.header(CommitRequest.parser());
+    check(header.getGroup(), header.getPartitionsCount());
+    var writes = new PartitionWrites<CommitResult>(partitions, timer, header.getContext());
+    for (CommitPartition item : header.getPartitionsList()) {
+      writes.start(
+          item.getTopicId(),
+          item.getPartition(),
+          (partition, done) -> PartitionMessages.commit(partition, header.getGroup(), item, done),
+          error ->
+              CommitResult.newBuilder()
+                  .setTopicId(item.getTopicId())
+                  .setPartition(item.getPartition())
+                  .setError(error)
+                  .build());
+    }
+    writes.respond(
+        responder, results -> CommitResponse.newBuilder().addAllResults(results).build());
+  }
+
+  private void erase(RequestContext request, Responder responder) {
+    GroupEraseRequest header = request.header(GroupEraseRequest.parser());
+    check(header.getGroup(), header.getPartitionsCount());
+    var writes = new PartitionWrites<GroupEraseResult>(partitions, timer, header.getContext());
+    for (OffsetFetchPartition item : select(header.getGroup(), header.getPartitionsList())) {
+      writes.start(
+          item.getTopicId(),
+          item.getPartition(),
+          (partition, done) ->
+              PartitionMessages.erase(partition, header.getGroup(), header.getFenceEpoch(), done),
+          error ->
+              GroupEraseResult.newBuilder()
+                  .setTopicId(item.getTopicId())
+                  .setPartition(item.getPartition())
+                  .setError(error)
+                  .build());
+    }
+    writes.respond(
+        responder, results -> GroupEraseResponse.newBuilder().addAllResults(results).build());
+  }
+
+  private void fetchOffsets(RequestContext request, Responder responder) {
+    OffsetFetchRequest header = request.header(OffsetFetchRequest.parser());
+    if (!header.getGroup().isEmpty()) {
+      check(header.getGroup(), header.getPartitionsCount());
+      responder.execute(readers, () -> responder.respond(offsetsOfGroup(header)));
+    } else if (header.getPartitionsCount() == 1) {
+      checkFeatureLevel();
+      responder.execute(readers, () -> responder.respond(offsetsOfPartition(header)));
+    } else {
+      throw RequestLimits.malformed(
+          "A request without a group needs exactly one partition, not %d",
+          header.getPartitionsCount());
+    }
+  }
+
+  private OffsetFetchResponse offsetsOfGroup(OffsetFetchRequest header) {
+    OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
+    for (OffsetFetchPartition item : select(header.getGroup(), header.getPartitionsList())) {
+      var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
+      response.addResults(
+          partition == null
+              ? offsetError(item, notFound(item))
+              : readOffsets(header.getGroup(), partition));
+    }
+    return response.build();
+  }
+
+  private OffsetFetchResponse offsetsOfPartition(OffsetFetchRequest header) {
+    OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
+    OffsetFetchPartition item = header.getPartitions(0);
+    var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
+    // Even an empty result needs a confirmed leader, because a stale one could miss groups.
+    ErrorInfo error =
+        partition == null ? notFound(item) : PartitionMessages.toInfo(partition.confirmLeader());
+    if (error != null) {
+      return response.addResults(offsetError(item, error)).build();
+    }
+    for (String group :
+        partition.groups().namesAfter(header.getAfterGroup(), GROUPS_PER_PAGE + 1)) {
+      if (response.getResultsCount() == GROUPS_PER_PAGE) {
+        return response.setMore(true).build();
+      }
+      response.addResults(readOffsets(group, partition));
+    }
+    return response.build();
+  }
+
+  private ErrorInfo notFound(OffsetFetchPartition item) {
+    return PartitionMessages.notFound(partitions, item.getTopicId(), item.getPartition());
+  }
+
+  private OffsetFetchResult readOffsets(String group, Partition partition) {
+    return PartitionMessages.readOffsets(partition, group, retention.millisOf(partition));
+  }
+
+  private OffsetFetchResult offsetError(OffsetFetchPartition item, ErrorInfo error) {
+    UUID topicId = PartitionId.fromBytes(item.getTopicId());
+    TopicEntry topic = topicId == null ? null : metadata.state().topic(topicId);
+    return OffsetFetchResult.newBuilder()
+        .setTopic(topic == null ? "" : topic.name())
+        .setTopicId(item.getTopicId())
+        .setPartition(item.getPartition())
+        .setError(error)
+        .build();
+  }
+
+  /**
+   * Returns the requested partitions. An empty request selects the partitions led here that know
+   * the group. It also selects local partitions without a leader, so that they report an error
+   * instead of being silently skipped.
+   */
+  private List<OffsetFetchPartition> select(String group, List<OffsetFetchPartition> requested) {
+    if (!requested.isEmpty()) {
+      return requested;
+    }
+    if (!caughtUp.getAsBoolean()) {
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+    }
+    List<OffsetFetchPartition> selected = new ArrayList<>();
+    for (var key : leaders.withoutLeader(metadata.state())) {
+      selected.add(toWire(key.topicId(), key.partition()));
+    }
+    for (Partition partition : ledPartitions()) {
+      if (partition.groups().knows(group)) {
+        selected.add(toWire(partition.id().topicId(), partition.id().partition()));
+      }
+    }
+    return selected;
+  }
+
+  private List<Partition> ledPartitions() {
+    return partitions.all().stream().filter(partition -> partition.leaderTerm() != 0).toList();
+  }
+
+  private static OffsetFetchPartition toWire(UUID topicId, int partition) {
+    return OffsetFetchPartition.newBuilder()
+        .setTopicId(PartitionId.toBytes(topicId))
+        .setPartition(partition)
+        .build();
+  }
+
+  private void check(String group, int partitionCount) {
+    limits.checkPartitions(partitionCount);
+    checkName(group);
+    checkFeatureLevel();
+  }
+
+  private static void checkName(String group) {
+    String error = GroupNames.validate(group);
+    if (error != null) {
+      throw new RequestRejectedException(ErrorCode.INVALID_GROUP_NAME, error);
+    }
+  }
+
+  private void checkFeatureLevel() {
+    ErrorInfo error = coordinator.checkFeatureLevel();
+    if (error != null) {
+      throw Errors.exception(error);
+    }
+  }
+}

@@ -1,0 +1,173 @@
+package io.millrace.broker.api;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.PeerTls;
+import io.millrace.broker.security.PeerTranscript;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.FrameFormat;
+import io.millrace.protocol.message.HelloRequest;
+import io.millrace.protocol.message.HelloResponse;
+import io.millrace.protocol.message.PeerHelloRequest;
+import io.millrace.protocol.message.PeerHelloResponse;
+import io.millrace.protocol.message.PeerProofRequest;
+import io.millrace.protocol.message.PeerProofResponse;
+import java.util.Set;
+
+/**
+ * Handles the first requests of a connection: HELLO from a client, or PEER_HELLO and PEER_PROOF
+ * from a broker.
+ *
+ * <p>Brokers authenticate each other by challenge and response with the cluster secret. The
+ * initiator sends its proof first, so an attacker receives nothing derived from the secret.
+ */
+public record HandshakeApis(
+    LocalBroker self,
+    int maxFrameBytes,
+    int featureLevel,
+    String version,
+    PeerCredentials credentials,
+    PeerAuthorizer authorizer,
+    DeduplicatingErrorLog errors) {
+
+  /** Decides whether a broker that knows the secret may connect. Must not block. */
+  @FunctionalInterface
+  public interface PeerAuthorizer {
+    /** Throws {@link RequestRejectedException} to deny the connection. */
+    void authorize(PeerHelloRequest hello);
+  }
+
+  public void register(Routes routes) {
+    routes.add(ApiKind.HELLO, this::hello);
+    routes.add(ApiKind.PEER_HELLO, this::peerHello);
+    routes.add(ApiKind.PEER_PROOF, this::peerProof);
+  }
+
+  private void hello(RequestContext request, Responder responder) {
+    HelloRequest hello = request.header(HelloRequest.parser());
+    checkVersion(hello.getMinVersion(), hello.getMaxVersion());
+    if (!hello.getClusterId().isEmpty() && !hello.getClusterId().equals(self.clusterId())) {
+      responder.failAndClose(
+          ErrorCode.CLUSTER_MISMATCH,
+          "Expected cluster %s, but the broker belongs to %s. Check the bootstrap addresses"
+              .formatted(hello.getClusterId(), self.clusterId()));
+      return;
+    }
+    request.connection().acceptClient();
+    responder.respond(
+        HelloResponse.newBuilder()
+            .setClusterId(self.clusterId())
+            .setBrokerId(self.id())
+            .setMinVersion(FrameFormat.VERSION)
+            .setMaxVersion(FrameFormat.VERSION)
+            .setMaxFrameBytes(maxFrameBytes)
+            .setFeatureLevel(featureLevel)
+            .setBrokerVersion(version)
+            .build());
+  }
+
+  private void peerHello(RequestContext request, Responder responder) {
+    PeerHelloRequest hello = request.header(PeerHelloRequest.parser());
+    try {
+      checkVersion(hello.getMinVersion(), hello.getMaxVersion());
+      checkIdentity(hello);
+      checkCredentials(hello.getBrokerId(), request.connection().certificateNames());
+    } catch (RequestRejectedException e) {
+      responder.failAndClose(e.code(), e.getMessage());
+      return;
+    }
+    PeerHelloResponse response =
+        PeerHelloResponse.newBuilder()
+            .setBrokerId(self.id())
+            .setIncarnation(self.incarnation().toString())
+            .setVersion(FrameFormat.VERSION)
+            .setNonce(ByteString.copyFrom(ClusterSecret.nonce()))
+            .build();
+    request.connection().challengePeer(new PeerTranscript(hello, self.id(), response));
+    responder.respond(response);
+  }
+
+  private void peerProof(RequestContext request, Responder responder) {
+    Connection connection = request.connection();
+    PeerTranscript challenge = connection.takeChallenge();
+    int peer = challenge.hello().getBrokerId();
+    byte[] proof = request.header(PeerProofRequest.parser()).getProof().toByteArray();
+    try {
+      if (!challenge.isInitiatorProof(proof, credentials.secret())) {
+        throw new RequestRejectedException(
+            ErrorCode.UNAUTHENTICATED,
+            "Broker %d has the wrong cluster secret. Use the same cluster.secret.file everywhere",
+            peer);
+      }
+      authorizer.authorize(challenge.hello());
+    } catch (RequestRejectedException e) {
+      // An unauthenticated id must not be part of the key, or an attacker could use up all keys.
+      String key = e.code() == ErrorCode.UNAUTHENTICATED ? "PEER_PROOF" : e.code() + " " + peer;
+      errors.recordEvent(key, "Rejected " + connection.remote() + ": " + e.getMessage());
+      responder.failAndClose(e.code(), e.getMessage());
+      return;
+    }
+    connection.acceptPeer(peer);
+    ByteString ownProof = ByteString.copyFrom(challenge.acceptorProof(credentials.secret()));
+    responder.respond(PeerProofResponse.newBuilder().setProof(ownProof).build());
+  }
+
+  private static void checkVersion(int min, int max) {
+    if (min > FrameFormat.VERSION || max < FrameFormat.VERSION) {
+      throw new RequestRejectedException(
+          ErrorCode.UNSUPPORTED_VERSION,
+          "Protocol versions %d..%d are not supported. Use version %d",
+          min,
+          max,
+          FrameFormat.VERSION);
+    }
+  }
+
+  private void checkIdentity(PeerHelloRequest hello) {
+    if (!hello.getClusterId().equals(self.clusterId())) {
+      throw new RequestRejectedException(
+          ErrorCode.CLUSTER_MISMATCH,
+          "Broker %d of cluster %s connected to broker %d of cluster %s. Check cluster.brokers",
+          hello.getBrokerId(),
+          hello.getClusterId(),
+          self.id(),
+          self.clusterId());
+    }
+    if (hello.getBrokerId() == self.id()) {
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
+          "Two brokers have id %d (incarnations %s and %s). Change one broker.id",
+          self.id(),
+          hello.getIncarnation(),
+          self.incarnation());
+    }
+    if (hello.getBrokerId() < 1) {
+      throw RequestLimits.malformed("Broker id %d must be at least 1", hello.getBrokerId());
+    }
+    if (hello.getNonce().size() != ClusterSecret.BYTES) {
+      throw RequestLimits.malformed(
+          "Nonce has %d bytes, expected %d", hello.getNonce().size(), ClusterSecret.BYTES);
+    }
+  }
+
+  private void checkCredentials(int peer, Set<String> certificateNames) {
+    if (credentials.secret() == null) {
+      throw new RequestRejectedException(
+          ErrorCode.UNAUTHENTICATED,
+          "Broker %d has no cluster secret and accepts no peers. Set cluster.secret.file",
+          self.id());
+    }
+    if (credentials.requiresTls()) {
+      String error =
+          certificateNames == null
+              ? "TLS is required between brokers. Set peer.tls.* on every broker"
+              : PeerTls.checkName(certificateNames, peer);
+      if (error != null) {
+        throw new RequestRejectedException(ErrorCode.UNAUTHENTICATED, "Broker %d: %s", peer, error);
+      }
+    }
+  }
+}

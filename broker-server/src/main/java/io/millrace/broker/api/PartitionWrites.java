@@ -1,0 +1,85 @@
+package io.millrace.broker.api;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
+import io.netty.util.Timeout;
+import io.netty.util.Timer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/**
+ * The replicated writes of one request, one per partition. A write that is still uncommitted at the
+ * deadline gets {@code REQUEST_TIMEOUT}, whose outcome is unknown.
+ *
+ * @param <R> the per-partition result
+ */
+final class PartitionWrites<R> {
+
+  private record Write<R>(CompletableFuture<R> result, Function<ErrorInfo, R> errorResult) {}
+
+  private final PartitionLookup partitions;
+  private final Timer timer;
+  private final long timeoutMillis;
+  private final List<Write<R>> writes = new ArrayList<>();
+
+  PartitionWrites(
+      PartitionLookup partitions,
+      Timer timer,
+      io.millrace.protocol.message.RequestContext context) {
+    RequestLimits.notNegative("deadline_millis", context.getDeadlineMillis());
+    this.partitions = partitions;
+    this.timer = timer;
+    this.timeoutMillis = Deadlines.millisFor(context);
+  }
+
+  /**
+   * Starts one write.
+   *
+   * @param operation receives the partition and a callback for its result
+   * @param errorResult builds the result if the partition is missing or the write times out
+   */
+  void start(
+      ByteString topicId,
+      int number,
+      BiConsumer<Partition, Consumer<R>> operation,
+      Function<ErrorInfo, R> errorResult) {
+    CompletableFuture<R> result = new CompletableFuture<>();
+    writes.add(new Write<>(result, errorResult));
+    Partition partition = PartitionMessages.find(partitions, topicId, number);
+    if (partition == null) {
+      result.complete(errorResult.apply(PartitionMessages.notFound(partitions, topicId, number)));
+    } else {
+      operation.accept(partition, result::complete);
+    }
+  }
+
+  /** Responds when every write has a result. The results are in request order. */
+  void respond(Responder responder, Function<List<R>, Message> toResponse) {
+    Timeout timeout = timer.newTimeout(expired -> expire(), timeoutMillis, TimeUnit.MILLISECONDS);
+    responder.respondWhenDone(
+        CompletableFuture.allOf(
+                writes.stream().map(Write::result).toArray(CompletableFuture<?>[]::new))
+            .thenRun(timeout::cancel)
+            .thenApply(done -> writes.stream().map(write -> write.result().join()).toList())
+            .thenApply(toResponse));
+  }
+
+  private void expire() {
+    ErrorInfo error =
+        Errors.info(
+            ErrorCode.REQUEST_TIMEOUT,
+            "Not committed within " + timeoutMillis + " ms. It may still commit; retrying is safe");
+    writes.forEach(write -> write.result().complete(write.errorResult().apply(error)));
+  }
+}

@@ -1,0 +1,86 @@
+package io.millrace.broker.api;
+
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.PartitionDigestsRequest;
+import io.millrace.protocol.message.ReplicaCheckpointRequest;
+import io.millrace.protocol.message.ReplicaCheckpointResponse;
+import io.millrace.protocol.message.ReplicaFetchRequest;
+import io.millrace.protocol.message.ReplicaFetchResponse;
+import io.millrace.protocol.message.ReplicaStateRequest;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import io.netty.buffer.Unpooled;
+import java.nio.ByteBuffer;
+import java.util.concurrent.Executor;
+import java.util.function.Predicate;
+
+/**
+ * Serves the contents of local replicas to brokers that resync and to tools that compare replicas.
+ *
+ * @param hasReplica whether a Raft group has a replica here, open or not
+ * @param executor runs the file reads
+ */
+public record ReplicaApis(ReplicaSource source, Predicate<String> hasReplica, Executor executor) {
+
+  public void register(Routes routes) {
+    routes.add(ApiKind.REPLICA_STATE, this::state);
+    routes.add(ApiKind.REPLICA_FETCH, this::fetch);
+    routes.add(ApiKind.REPLICA_CHECKPOINT, this::checkpoint);
+    routes.add(ApiKind.PARTITION_DIGESTS, this::digests);
+  }
+
+  private void state(RequestContext request, Responder responder) {
+    String group = request.header(ReplicaStateRequest.parser()).getGroup();
+    responder.execute(
+        executor,
+        () -> {
+          ReplicaStateResponse state = source.state(group);
+          boolean absent = state == null && !hasReplica.test(group);
+          responder.respond(
+              absent ? ReplicaStateResponse.getDefaultInstance() : requireOpen(state));
+        });
+  }
+
+  private void fetch(RequestContext request, Responder responder) {
+    ReplicaFetchRequest header = request.header(ReplicaFetchRequest.parser());
+    responder.execute(
+        executor,
+        () -> {
+          ReplicaSource.Entries entries = requireOpen(source.entries(header));
+          responder.respond(
+              ReplicaFetchResponse.newBuilder()
+                  .setEntries(entries.batches().size())
+                  .setChanged(entries.changed())
+                  .build(),
+              Unpooled.wrappedBuffer(entries.batches().toArray(ByteBuffer[]::new)));
+        });
+  }
+
+  private void checkpoint(RequestContext request, Responder responder) {
+    ReplicaCheckpointRequest header = request.header(ReplicaCheckpointRequest.parser());
+    responder.execute(
+        executor,
+        () -> {
+          ReplicaSource.CheckpointPart part = requireOpen(source.checkpoint(header));
+          responder.respond(
+              ReplicaCheckpointResponse.newBuilder()
+                  .setIndex(part.index())
+                  .setTotalBytes(part.totalBytes())
+                  .build(),
+              Unpooled.wrappedBuffer(part.bytes()));
+        });
+  }
+
+  private void digests(RequestContext request, Responder responder) {
+    PartitionDigestsRequest header = request.header(PartitionDigestsRequest.parser());
+    responder.execute(executor, () -> responder.respond(requireOpen(source.digests(header))));
+  }
+
+  private static <T> T requireOpen(T result) {
+    if (result == null) {
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "The replica's log is not open");
+    }
+    return result;
+  }
+}

@@ -1,0 +1,32 @@
+package io.millrace.broker.config;
+
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.stream.IntStream;
+
+/** Finds the name that a user probably meant to type. */
+public final class EditDistance {
+
+  private EditDistance() {}
+
+  /** Returns the candidate with the smallest distance to the name. There must be at least one. */
+  public static String closest(String name, Collection<String> candidates) {
+    return Collections.min(candidates, Comparator.comparingInt(other -> between(name, other)));
+  }
+
+  /** Returns the Levenshtein distance, ignoring case. */
+  public static int between(String from, String to) {
+    int[] row = IntStream.rangeClosed(0, to.length()).toArray();
+    for (int i = 1; i <= from.length(); i++) {
+      int diagonal = row[0];
+      row[0] = i;
+      for (int j = 1; j <= to.length(); j++) {
+        int replaced = diagonal + (from.regionMatches(true, i - 1, to, j - 1, 1) ? 0 : 1);
+        diagonal = row[j];
+        row[j] = Math.min(replaced, 1 + Math.min(row[j], row[j - 1]));
+      }
+    }
+    return row[to.length()];
+  }
+}

@@ -1,0 +1,24 @@
+package io.millrace.broker.api;
+
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.security.PeerCredentials;
+import org.slf4j.LoggerFactory;
+
+/** Route tables for tests that run a server without a broker. */
+public final class TestRoutes {
+
+  private TestRoutes() {}
+
+  /** Returns a table that contains only the handshake. */
+  public static Routes handshake(
+      LocalBroker self,
+      int maxFrameBytes,
+      PeerCredentials credentials,
+      HandshakeApis.PeerAuthorizer authorizer) {
+    Routes routes = new Routes();
+    var errors = new DeduplicatingErrorLog(LoggerFactory.getLogger(TestRoutes.class));
+    new HandshakeApis(self, maxFrameBytes, 1, "test", credentials, authorizer, errors)
+        .register(routes);
+    return routes;
+  }
+}
