@@ -1,11 +1,12 @@
 package io.millrace.broker;
 
-import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -52,7 +53,7 @@ public final class Broker implements AutoCloseable {
   public static final String VERSION = "0.1.0";
 
   /** Highest feature level whose log entries this version understands. */
-  static final int FEATURE_LEVEL = 3;
+  static final int FEATURE_LEVEL = MetadataState.MAX_FEATURE_LEVEL;
 
   private static final long HAND_OVER_MILLIS = 5000;
   private static final long DRAIN_MILLIS = 3000;
@@ -138,7 +139,6 @@ public final class Broker implements AutoCloseable {
     parts.transfers.start();
     parts.balancer.start();
     parts.groups.start();
-    parts.featureLevels.start();
     parts.registrar.register(
         new BrokerEntry(
             parts.identity.id(),
@@ -241,7 +241,7 @@ public final class Broker implements AutoCloseable {
   public CompletableFuture<LeaderMover.Result> moveLeader(UUID topicId, int partition, int to) {
     return parts.transfers.move(
         new LeaderBalancePlanner.Move(
-            new LeaderDirectory.Key(topicId, partition), parts.identity.id(), to));
+            new RaftGroupId(topicId, partition), parts.identity.id(), to));
   }
 
   /** Hands the leadership of the metadata group, and so the coordination of groups, to another. */
@@ -325,8 +325,8 @@ public final class Broker implements AutoCloseable {
     // Nobody is called down because this broker does not listen any more.
     parts.others.close();
     // What acts by itself, and would begin anew what is being ended: through the replicas below.
-    parts.featureLevels.close();
     parts.membership.close();
+    parts.reconciler.stop();
     parts.reconcilerThread.close();
     parts.announcer.close();
     parts.retention.close();
@@ -344,7 +344,6 @@ public final class Broker implements AutoCloseable {
     parts.operators.shutdownNow();
     closeStep("peer requests", parts.peerRequests::close);
     // What it waits for ends at its deadline; nothing schedules any more when the two clocks go.
-    parts.metadata.close();
     parts.scheduler.close();
     parts.timer.stop();
     // After every replica, whose votes and sync marks it holds.

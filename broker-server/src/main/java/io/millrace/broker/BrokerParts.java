@@ -25,15 +25,15 @@ import io.millrace.broker.cluster.LeaderAnnouncer;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.Reconciler;
-import io.millrace.broker.cluster.ReconcilerThread;
 import io.millrace.broker.cluster.controller.ClusterController;
 import io.millrace.broker.cluster.controller.ClusterRpc;
-import io.millrace.broker.cluster.controller.FeatureLevelUpgrader;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
+import io.millrace.broker.cluster.controller.MembershipDriver;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
@@ -133,10 +133,10 @@ final class BrokerParts {
   final BrokerRegistrar registrar;
   final LocalPartitions partitions;
   final GroupRuntime groups;
-  final FeatureLevelUpgrader featureLevels;
+
   final LeaderTransfers transfers;
   final Reconciler reconciler;
-  final ReconcilerThread reconcilerThread;
+  final ControlLoop reconcilerThread;
   final LeaderBalancer balancer;
   final FetchCoordinator fetches;
   final DiskSpace diskSpace;
@@ -194,7 +194,8 @@ final class BrokerParts {
                 id,
                 identity.incarnation().toString(),
                 () -> advertised,
-                () -> metadataMembership().isJoining()),
+                () -> metadataMembership().isJoining(),
+                knownPeers::registrationIndex),
             addresses,
             knownPeers,
             credentials,
@@ -202,7 +203,7 @@ final class BrokerParts {
             timer,
             faults,
             config.get(BrokerConfig.MAX_FRAME_BYTES));
-    peerRequests = new RaftTransport(id, network::heard, timer, network.lateAnswers());
+    peerRequests = new RaftTransport(network, timer);
     replicas =
         new ReplicaManager(
             new RaftContext(
@@ -227,15 +228,8 @@ final class BrokerParts {
     ClusterRpc links = new ClusterRpc(network, move -> transfers().move(move));
     metadata =
         new ClusterMetadata(
-            identity,
-            metadataGroup,
-            leaders,
-            others::isReachable,
-            links,
-            scheduler,
-            UUID::randomUUID);
-    metadata.askWithoutLeader(others::nextConnected);
-    metadata.giveUpOn(others::isSuspected);
+            identity, metadataGroup, leaders, others, links, scheduler, UUID::randomUUID);
+
     replicas.setReplicaLocator(group -> others.holdersOf(group, partitions().idOf(group)));
     announcer =
         new LeaderAnnouncer(
@@ -279,21 +273,19 @@ final class BrokerParts {
             leaders,
             metadata);
     groups = new GroupRuntime(id, metadataGroup);
-    featureLevels =
-        new FeatureLevelUpgrader(metadataGroup, metadata, scheduler, Broker.FEATURE_LEVEL);
+
     transfers = new LeaderTransfers(id, partitions, replicas, others::canLead);
     LocalRaftGroups raftGroups =
         new LocalRaftGroups(id, replicas, partitions, links, transfers::move, others::canLead);
     membership =
         new ClusterController(
-            id,
+            executors,
             metadataGroup,
             leaders,
             metadata,
-            raftGroups,
-            registrar::isCaughtUp,
-            others::isReachable,
-            scheduler::nowMillis);
+            new MembershipDriver(
+                id, metadata, raftGroups, registrar::isCaughtUp, scheduler::nowMillis),
+            others::isReachable);
     retention =
         new RetentionManager(
             id,
@@ -306,7 +298,8 @@ final class BrokerParts {
             diskSpace::level);
     reconciler =
         new Reconciler(identity, metadata, registrar::isCaughtUp, partitions, scheduler::nowMillis);
-    reconcilerThread = new ReconcilerThread(reconciler, metadataGroup, "reconciler-" + id);
+    reconcilerThread = new ControlLoop(executors, "reconciler", reconciler::runPass);
+    metadataGroup.addListener(reconcilerThread::wake);
     balancer =
         new LeaderBalancer(
             metadataGroup, leaders, others::isStable, metadataGroup::isFresh, links, scheduler);
@@ -459,7 +452,8 @@ final class BrokerParts {
   }
 
   private void authorizePeer(KnownPeers knownPeers, PeerHelloRequest hello) {
-    String error = knownPeers.refusal(hello.getBrokerId(), hello.getIncarnation());
+    knownPeers.learn(hello);
+String error = knownPeers.refusal(hello.getBrokerId(), hello.getIncarnation());
     if (error == null) {
       others.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
     } else if (!hello.getJoins()) {

@@ -12,6 +12,8 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -31,7 +33,7 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Replicas move, brokers come, go and lose everything, while records are produced and read. */
+/** Tests reassignment, decommissioning and disk replacement under load. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
 class MembershipIT {
 
@@ -81,7 +83,7 @@ class MembershipIT {
             state(cluster), Map.of(new RaftGroupId(entry.id(), p), List.of(brokers))));
   }
 
-  /** Settled at these brokers: members as wanted, all in sync, nothing left over. */
+  /** Waits until the partition has exactly these healthy members and no pending removals. */
   private static void awaitSettled(EmbeddedCluster cluster, String topic, int p, Integer... at) {
     Awaitility.await()
         .atMost(LIMIT)
@@ -147,9 +149,9 @@ class MembershipIT {
     }
   }
 
-  /** The leader, every other member, and one that joins: each dies once on the way. */
+  /** Kills the leader, each follower and a joining replica in turn. */
   @Test
-  void aMoveGoesOnAfterTheDeathOfAnyBroker() throws Exception {
+  void reassignmentSurvivesACrashOfAnyBroker() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       create(cluster, "orders", 1, 3);
       try (MillraceClient client = connect(cluster);
@@ -179,7 +181,7 @@ class MembershipIT {
   }
 
   @Test
-  void aMoveCanBeTakenBack() throws Exception {
+  void cancelsAReassignment() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       create(cluster, "orders", 1, 3);
       List<Integer> at =
@@ -201,7 +203,7 @@ class MembershipIT {
   }
 
   @Test
-  void theOnlyReplicaMovesToo() throws Exception {
+  void reassignsASingleReplica() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
       int at = partition(cluster, "single", 0).voters().get(0).broker();
@@ -221,9 +223,9 @@ class MembershipIT {
     }
   }
 
-  /** Back to where it was: under a new name, on a directory of its own. */
+  /** Moves a replica away and back. */
   @Test
-  void aReplicaThatWasMovedAwayComesBackAsAnother() throws Exception {
+  void returningReplicaGetsANewIdx() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
       int at = partition(cluster, "single", 0).voters().get(0).broker();
@@ -272,7 +274,7 @@ class MembershipIT {
   }
 
   @Test
-  void aFourthBrokerJoinsTakesOverAndAnOldOneGoes() throws Exception {
+  void addsAndDecommissionsBrokers() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "orders", 4, 3);
       try (MillraceClient client = connect(cluster);
@@ -280,7 +282,7 @@ class MembershipIT {
         cluster.await("records", 30_000, () -> load.acked() > 100);
         cluster.join(4);
         awaitMetadata(cluster, List.of(1, 2, 3), List.of(4));
-        // The hardest one to do without: it leads the metadata group.
+        // Decommission the metadata leader, which is the hardest case.
         int goes =
             cluster.ids().stream()
                 .filter(id -> cluster.broker(id).leadsMetadata())
@@ -304,7 +306,7 @@ class MembershipIT {
   }
 
   @Test
-  void aVoterGoesAlsoWhenAllOthersVoteAlready() throws Exception {
+  void decommissionShrinksTheMetadataGroup() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       cluster.await("all brokers", 30_000, () -> state(cluster).brokers().size() == 5);
       submit(cluster, MetadataCommands.setDraining(5, true));
@@ -336,9 +338,9 @@ class MembershipIT {
     }
   }
 
-  /** All stop; the one that lost everything comes first and waits for the others. */
+  /** After a full stop, the wiped broker starts first and must wait. */
   @Test
-  void aWipedBrokerThatStartsAloneFoundsNothing() throws Exception {
+  void wipedBrokerCannotFormAClusterAlone() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "orders", 1, 3);
       try (MillraceClient client = connect(cluster);
@@ -360,9 +362,9 @@ class MembershipIT {
     }
   }
 
-  /** Nobody can say whether a partition without a leader knows the group. */
+  /** A leaderless partition may still hold the group's offsets. */
   @Test
-  void aGroupIsNotCalledDeletedWhileAPartitionHasNoLeader() throws Exception {
+  void groupDeletionFailsWhileAPartitionIsLeaderless() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
       int at = partition(cluster, "single", 0).voters().get(0).broker();
@@ -385,6 +387,67 @@ class MembershipIT {
         client.admin().deleteTopic("single").get(30, TimeUnit.SECONDS);
         assertThat(client.admin().groups().delete("billing", false)).succeedsWithin(LIMIT);
       }
+    }
+  }
+
+  private static void replaceDisk(EmbeddedCluster cluster, int id, List<Integer> learners)
+      throws Exception {
+    cluster.kill(id);
+    cluster.wipe(id);
+    cluster.start(id);
+    cluster.await(
+        "the new metadata replica", 30_000, () -> cluster.broker(id).metadataLeader() != 0);
+    awaitMetadata(cluster, List.of(1, 2, 3), learners);
+  }
+
+  /** Makes a broker the metadata leader, and then checks that a stopped broker can follow it. */
+  private static void assertRejoins(EmbeddedCluster cluster, int stopped, int leader)
+      throws Exception {
+    cluster.await(
+        "broker " + leader + " to lead",
+        30_000,
+        () -> {
+          cluster.ids().stream()
+              .filter(id -> id != leader && cluster.isRunning(id))
+              .forEach(id -> cluster.broker(id).moveMetadataLeader(leader));
+          return cluster.broker(leader).leadsMetadata();
+        });
+    long index = cluster.broker(leader).metadata().state().index();
+    cluster.start(stopped);
+    cluster.await(
+        "broker " + stopped + " to register again",
+        30_000,
+        () -> cluster.broker(stopped).metadata().state().index() > index);
+    assertThat(cluster.fatalErrors()).isEmpty();
+  }
+
+  @Test
+  void rejoinsAfterAnotherDiskWasReplacedWhileItWasDown() throws Exception {
+    try (EmbeddedCluster cluster = start(3)) {
+      cluster.join(4);
+      awaitMetadata(cluster, List.of(1, 2, 3), List.of(4));
+      cluster.await(
+          "the registry", 30_000, () -> cluster.broker(4).metadata().state().brokers().size() == 4);
+      cluster.stop(4);
+      replaceDisk(cluster, 2, List.of(4));
+      assertRejoins(cluster, 4, 2);
+    }
+  }
+
+  @Test
+  void rejoinsFromACheckpointThatPredatesADiskReplacement() throws Exception {
+    SimulatedDisk disk = new SimulatedDisk(1);
+    var options = EmbeddedCluster.Options.of(3).withDisks(id -> id == 3 ? disk : new LocalDisk());
+    try (EmbeddedCluster cluster = EmbeddedCluster.start(options)) {
+      cluster.await(
+          "the registry", 30_000, () -> cluster.broker(3).metadata().state().brokers().size() == 3);
+      cluster.stop(3); // Writes the checkpoint.
+      cluster.start(3);
+      replaceDisk(cluster, 2, List.of());
+      disk.kill(); // Prevents a newer checkpoint.
+      cluster.kill(3);
+      disk.restart();
+      assertRejoins(cluster, 3, 2);
     }
   }
 }

@@ -26,17 +26,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Changes of the metadata that never end take no more than their share of the disk. */
+/** Continuous metadata changes use bounded disk space. */
 @Timeout(300)
 class MetadataLogIT {
 
   private static final long WAIT_MILLIS = 60_000;
   private static final long MIB = 1L << 20;
 
-  /** What stays for others, the active segment, what waits to be deleted, and a slow machine. */
+  /** The retained log, the active segment, pending deletions and a margin. */
   private static final long MOST_BYTES = (64 + 16 + 16 + 64) * MIB;
 
-  /** Together nearly as much as the subscriptions of a group may have. */
+  /** Close to the size limit of a group's subscriptions. */
   private static final int MEMBERS = 8;
 
   private static final int TOPICS = 990;
@@ -69,7 +69,7 @@ class MetadataLogIT {
   }
 
   @Test
-  void theLogOfABusyGroupIsShortenedAndWhoWasAwayOrIsNewGetsTheState() throws Exception {
+  void trimsTheLogAndResyncsLaggingBrokers() throws Exception {
     cluster.stop(3);
     long most = 0;
     // Changes of one moment share an entry.
@@ -89,7 +89,7 @@ class MetadataLogIT {
     cluster.join(4);
     awaitEqualStates(1, 2, 3, 4);
 
-    // All from their own disks.
+    // Every broker recovers from its own disk.
     cluster.ids().forEach(cluster::stop);
     for (int id : cluster.ids()) {
       cluster.start(id);
@@ -98,7 +98,7 @@ class MetadataLogIT {
     awaitEqualStates(1, 2, 3, 4);
   }
 
-  /** Each change of one member is an entry with all of the group. */
+  /** Each membership change logs the whole group. */
   private void subscribe(int member, int change) throws IOException {
     GroupHeartbeatRequest.Builder request =
         GroupHeartbeatRequest.newBuilder()

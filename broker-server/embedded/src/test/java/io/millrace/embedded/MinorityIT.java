@@ -49,7 +49,7 @@ class MinorityIT {
   }
 
   @Test
-  void twoDownRefuseAndWhatWasUnknownIsThereOnceOrNever() throws Exception {
+  void minorityRejectsWritesAndNeverDuplicates() throws Exception {
     Map<String, Outcome> outcomes = new HashMap<>();
     ClientConfig config =
         ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(2)).build();
@@ -74,7 +74,7 @@ class MinorityIT {
       // The leader believes in its leadership for a moment: these are proposed and cannot commit.
       List<CompletableFuture<RecordMetadata>> first = sendAsync(producer, "proposed", 3);
       collect(first, "proposed", outcomes);
-      // By now it has stepped down, so these never leave the client's hands.
+      // The leader has stepped down, so these are never proposed.
       List<CompletableFuture<RecordMetadata>> later = sendAsync(producer, "never proposed", 3);
       collect(later, "never proposed", outcomes);
       assertThat(outcome(outcomes, "proposed")).containsOnly(Outcome.UNKNOWN);

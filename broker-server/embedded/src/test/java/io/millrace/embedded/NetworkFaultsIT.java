@@ -50,7 +50,7 @@ class NetworkFaultsIT {
   private static final int HEALS = Integer.getInteger("millrace.heals", 2);
   private static final int ELECTION_MILLIS = 1000;
 
-  /** Election, a client that looks for the leader, and a machine that does other things too. */
+  /** Covers an election and leader discovery on a busy machine. */
   private static final long MOVE_MILLIS = 15_000;
 
   private static final long CATCH_UP_MILLIS = 30_000;
@@ -74,8 +74,6 @@ class NetworkFaultsIT {
     client.close();
     cluster.close();
   }
-
-  // ------------------------------------------------------------------------------------- isolation
 
   @Test
   void anIsolatedLeaderAcknowledgesNothingAndFollowsAfterEveryHeal() throws Exception {
@@ -106,8 +104,8 @@ class NetworkFaultsIT {
   }
 
   /**
-   * A request straight to the old leader: while it believes in itself its outcome is unknown, at
-   * the request's deadline at the latest, and then it says that it does not lead.
+   * Sends directly to the isolated leader. The outcome is unknown until it steps down, and
+   * NOT_LEADER afterwards.
    */
   private void minorityAcknowledgesNothing(int old) throws IOException {
     // A negative number is not one of the load's.
@@ -151,7 +149,7 @@ class NetworkFaultsIT {
       raw.send(ApiKind.PRODUCE, 5, request, bytes);
       ProduceResponse response = raw.read().header(ProduceResponse.parser());
       assertThat(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos))
-          .as("an answer in time")
+          .as("a timely response")
           .isLessThan(2 * MINORITY_DEADLINE_MILLIS);
       return response;
     }
@@ -191,8 +189,6 @@ class NetworkFaultsIT {
     assertThat(cluster.broker(leader).faults().active()).isEmpty();
   }
 
-  // --------------------------------------------------------------------------------------- one way
-
   enum Cut {
     LEADER_TO_ONE,
     ONE_TO_LEADER,
@@ -202,7 +198,7 @@ class NetworkFaultsIT {
 
   @ParameterizedTest
   @EnumSource(Cut.class)
-  void aCutOfOneDirectionIsSurvivedWithoutEndlessElections(Cut cut) throws Exception {
+  void survivesAOneWayPartition(Cut cut) throws Exception {
     try (SteadyLoad load = new SteadyLoad(client, TOPIC)) {
       awaitAck(load, load.next());
       int leader = currentLeader();
@@ -218,7 +214,7 @@ class NetworkFaultsIT {
       awaitAck(load, load.next());
       long gap = load.takeLongestGapMillis();
 
-      // A stable leader: one election is enough for what needs one, and none follows.
+      // At most one election is needed.
       await()
           .during(Duration.ofMillis(6 * ELECTION_MILLIS))
           .atMost(Duration.ofMillis(9 * ELECTION_MILLIS))
@@ -236,13 +232,11 @@ class NetworkFaultsIT {
     }
   }
 
-  // ------------------------------------------------------------------------------------------ slow
-
   @ParameterizedTest
   @EnumSource(
       value = ReplicaRole.class,
       names = {"ROLE_FOLLOWER", "ROLE_LEADER"})
-  void aSlowAndLossyBrokerBlocksNobodyForGood(ReplicaRole role) throws Exception {
+  void toleratesASlowAndLossyBroker(ReplicaRole role) throws Exception {
     try (SteadyLoad load = new SteadyLoad(client, TOPIC)) {
       awaitAck(load, load.next());
       int leader = currentLeader();
@@ -254,16 +248,14 @@ class NetworkFaultsIT {
       load.stop(cluster);
       print("%s slow: %d ms without ack at most", role, load.takeLongestGapMillis());
       assertThat(load.failures()).isEmpty();
-      // Still lossy: a lost request or answer costs its time limit, not the replica.
+      // A lost message causes a timeout, but replication continues.
       awaitNoLag();
       cluster.heal();
       load.verify(client);
     }
   }
 
-  // --------------------------------------------------------------------------------------- helpers
-
-  /** For whoever runs it by hand with many heals. */
+  /** Prints statistics for manual runs. */
   private static void print(String format, Object... values) {
     System.out.println(String.format(format, values));
   }
@@ -292,8 +284,8 @@ class NetworkFaultsIT {
   }
 
   /**
-   * The leader of the newest term, 0 = none now: one that is cut off may not know that it is none
-   * any more.
+   * Returns the leader with the highest term, or 0. An isolated leader may not have stepped down
+   * yet.
    */
   private int leaderNow() {
     long newest = newestTerm();
@@ -307,7 +299,7 @@ class NetworkFaultsIT {
         .orElse(0);
   }
 
-  /** Waits for one: leaders also move for balance, and then there is none for a moment. */
+  /** Waits for a leader, since balancing causes short gaps. */
   private int currentLeader() {
     return await()
         .atMost(Duration.ofMillis(MOVE_MILLIS))
@@ -329,7 +321,7 @@ class NetworkFaultsIT {
             });
   }
 
-  /** Every replica reaches what the leader has now, while more is coming. */
+  /** Waits until every replica reaches the leader's current position. */
   private void awaitCaughtUp() {
     long end = replicaAt(currentLeader()).getLastIndex();
     for (int id : cluster.ids()) {
@@ -343,14 +335,14 @@ class NetworkFaultsIT {
     }
   }
 
-  /** Nothing is being sent: all replicas have the same, applied. */
+  /** Waits until all replicas of the idle partition have applied the same entries. */
   private void awaitNoLag() {
     await()
         .atMost(Duration.ofMillis(CATCH_UP_MILLIS))
         .untilAsserted(
             () -> {
               ReplicaStatus leader = replicaAt(currentLeader());
-              // Of records: the last entry can be that with which a leader began its term.
+              // Compare offsets, since the last entry may be a new leader's configuration entry.
               assertThat(cluster.ids().stream().map(this::replicaAt))
                   .allMatch(r -> r.getLastIndex() == leader.getLastIndex())
                   .allMatch(r -> r.getHighWatermark() == leader.getLogEndOffset());

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Whole brokers: who is let in as one of them, with the secret alone and over TLS. */
+/** Tests peer authentication between real brokers, with and without TLS. */
 @Timeout(180)
 class PeerAuthenticationIT {
 
@@ -79,7 +79,7 @@ class PeerAuthenticationIT {
         .orElseThrow();
   }
 
-  /** By a client of its own: a broker that was started again listens at another port. */
+  /** Uses a new client, because a restarted broker has a new port. */
   private BrokerStatusResponse status(int broker) throws Exception {
     try (MillraceClient own = MillraceClient.connect(cluster.addressOf(broker))) {
       return ClusterOperations.of(own.admin()).brokerStatus(broker).get(20, TimeUnit.SECONDS);
@@ -108,9 +108,9 @@ class PeerAuthenticationIT {
         () -> cluster.broker(broker).knowsPeer(other) && cluster.broker(other).knowsPeer(broker));
   }
 
-  /** A broker that is its whole cluster has no peer, so each message would be a stranger's. */
+  /** A single broker has no peers, so any parsed message would be unauthenticated. */
   @Test
-  void noRaftMessageOfAStrangerIsParsed() throws Exception {
+  void parsesNoUnauthenticatedRaftMessage() throws Exception {
     start(EmbeddedCluster.Options.of(1));
     long term = status(1).getReplicas(0).getTerm();
     String group = status(1).getReplicas(0).getGroup() + "-" + cluster.clusterId();
@@ -144,7 +144,7 @@ class PeerAuthenticationIT {
   }
 
   @Test
-  void aBrokerWithAnotherSecretStaysOutUntilItHasTheRightOne() throws Exception {
+  void rejectsABrokerWithTheWrongSecret() throws Exception {
     start(EmbeddedCluster.Options.of(3).withDirectory(dir));
     client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
     produce("orders", 50);
@@ -173,7 +173,7 @@ class PeerAuthenticationIT {
   }
 
   @Test
-  void brokersTalkOverTlsAndToNobodyWithoutIt() throws Exception {
+  void requiresTlsBetweenBrokers() throws Exception {
     TestCertificates own = new TestCertificates(dir.resolve("own"));
     Map<Integer, PeerTlsFiles> files = new ConcurrentHashMap<>();
     files.put(1, own.withDnsName("broker-1"));
@@ -202,13 +202,13 @@ class PeerAuthenticationIT {
     }
     produce("orders", 100);
 
-    // Somebody else's authority: nobody lets it in.
+    // A certificate from another CA is rejected.
     cluster.stop(3);
     files.put(3, new TestCertificates(dir.resolve("foreign")).withDnsName("broker-3"));
     cluster.start(3);
     await()
         .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)
-        .ignoreExceptions() // Its new address becomes known by and by.
+        .ignoreExceptions() // The new address takes a moment to propagate.
         .until(() -> gauge(1, "net.closed.tls") > 3);
     assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(3).knowsPeer(1)).isFalse();

@@ -1,6 +1,5 @@
 package io.millrace.broker.admin;
 
-import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
@@ -194,7 +193,7 @@ public final class ReplicaAdmin {
       mover
           .move(
               new LeaderBalancePlanner.Move(
-                  new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, to))
+                  new RaftGroupId(key.topicId(), key.partition()), brokerId, to))
           .join();
     }
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(HAND_OVER_MILLIS);

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
@@ -124,7 +125,7 @@ public record PeerApis(
       throw RequestLimits.malformed(
           "Topic id has %d bytes, expected 16", header.getTopicId().size());
     }
-    var partition = new LeaderDirectory.Key(topicId, header.getPartition());
+    var partition = new RaftGroupId(topicId, header.getPartition());
     responder.respondWhenDone(
         mover
             .move(new LeaderBalancePlanner.Move(partition, brokerId, header.getToBroker()))

@@ -2,10 +2,18 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.CommandRejectedException;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Outcome;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -14,78 +22,61 @@ import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.DeleteTopicResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.RequestContext;
+import io.millrace.protocol.message.ResponseContext;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.IntPredicate;
-import java.util.function.IntSupplier;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 
-/** The {@link MetadataService} of a broker: the parts of this package behind one front. */
-public final class ClusterMetadata implements MetadataService, AutoCloseable {
+/** Implements {@link MetadataService} on top of the local metadata replica. */
+public final class ClusterMetadata implements MetadataService {
 
-  /** Leaders of deleted topics are forgotten so often. */
+  /** Interval at which deleted topics are removed from the leader directory. */
   private static final long SWEEP_MILLIS = 60_000;
+
+  /** Time to wait for a command with an unknown outcome to be applied. It covers an election. */
+  private static final long UNKNOWN_OUTCOME_WAIT_MILLIS = 5000;
 
   private final MetadataGroup group;
   private final LeaderDirectory leaders;
-  private final MetadataDescriber describer;
-  private final CommandPreparer preparer;
-  private final CommandSubmitter submitter;
-  private final TopicAdmin topics;
-  private final MetadataGroup.Listener metadataListener;
-  private final LeaderDirectory.Listener leaderListener;
   private final Scheduler scheduler;
-  private Scheduler.Scheduled sweep;
-  private boolean closed;
+  private final Supplier<UUID> topicIds;
+  private final MetadataDescriber describer;
+  private final CommandSubmitter submitter;
+  private final Map<CompletableFuture<Boolean>, BooleanSupplier> waiters =
+      new ConcurrentHashMap<>();
 
   /**
-   * @param reachable whether another broker is connected now
-   * @param topicIds random ids of new topics: UUID::randomUUID outside of tests
+   * Creates the service, which runs until the scheduler is closed.
+   *
+   * @param topicIds generates the ids of new topics
    */
   public ClusterMetadata(
       LocalBroker self,
       MetadataGroup group,
       LeaderDirectory leaders,
-      IntPredicate reachable,
+      BrokerLiveness liveness,
       MetadataForwarder forwarder,
       Scheduler scheduler,
       Supplier<UUID> topicIds) {
     this.group = group;
     this.leaders = leaders;
     this.scheduler = scheduler;
-    describer = new MetadataDescriber(self, group, leaders, reachable);
-    preparer = new CommandPreparer(group, self.id(), reachable);
-    submitter = new CommandSubmitter(group, self.id(), preparer, forwarder, scheduler);
-    StateWaits waits = new StateWaits(scheduler);
-    topics = new TopicAdmin(group, leaders, submitter, describer, waits, scheduler, topicIds);
-    metadataListener = waits::check;
-    leaderListener = waits::check;
-    group.addListener(metadataListener);
-    leaders.addListener(leaderListener);
-    sweepLater();
-  }
-
-  /** See {@link CommandSubmitter#askWithoutLeader}. */
-  public void askWithoutLeader(IntSupplier anyBroker) {
-    submitter.askWithoutLeader(anyBroker);
-  }
-
-  /** See {@link CommandSubmitter#giveUpOn}. */
-  public void giveUpOn(IntPredicate seemsDown) {
-    submitter.giveUpOn(seemsDown);
-    preparer.placeElsewhereThan(seemsDown);
-    describer.doubt(seemsDown);
+    this.topicIds = topicIds;
+    describer = new MetadataDescriber(self, group, leaders, liveness);
+    submitter = new CommandSubmitter(group, self.id(), liveness, forwarder, scheduler);
+    group.addListener(this::checkWaiters);
+    leaders.addListener(this::checkWaiters);
+    scheduler.schedule(SWEEP_MILLIS, this::sweep);
   }
 
   private void sweep() {
-    leaders.forgetTopics(id -> group.state().topic(id) != null);
-    sweepLater();
-  }
-
-  private synchronized void sweepLater() {
-    if (!closed) {
-      sweep = scheduler.schedule(SWEEP_MILLIS, this::sweep);
-    }
+    leaders.forgetTopics(id -> state().topic(id) != null);
+    scheduler.schedule(SWEEP_MILLIS, this::sweep);
   }
 
   @Override
@@ -100,36 +91,165 @@ public final class ClusterMetadata implements MetadataService, AutoCloseable {
 
   @Override
   public CompletableFuture<MetadataResult> submit(MetadataCommand command, long timeoutMillis) {
-    return submitter.submit(command, timeoutMillis);
+    return submitter.submit(command, timeoutMillis, timeoutMillis);
   }
 
   @Override
   public CompletableFuture<MetadataResult> submitForwarded(
       MetadataCommand command, long timeoutMillis) {
-    return submitter.submitForwarded(command, timeoutMillis);
+    return submitter.proposeLocally(command, timeoutMillis);
   }
 
   @Override
   public CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest request) {
-    return topics.createTopic(request);
+    String name = request.getName();
+    try {
+      TopicSettingsRules.checkName(name);
+      TopicSettingsRules.checkSettings(request.getSettings());
+    } catch (CommandRejectedException e) {
+      return CompletableFuture.completedFuture(
+          CreateTopicResponse.newBuilder().setContext(context(e.code(), e.getMessage())).build());
+    }
+    long deadline = deadline(request.getContext());
+    UUID id = topicIds.get();
+    return submitAndApply(MetadataCommands.createTopic(name, id, request.getSettings()), deadline)
+        .thenCompose(result -> resolveUnknownCreate(id, result, deadline))
+        .thenCompose(result -> await(() -> leaderless(id) == 0, deadline).thenApply(met -> result))
+        .thenApply(result -> createResponse(name, id, result));
+  }
+
+  /** Watches for the topic instead of resending, which could recreate it after a deletion. */
+  private CompletableFuture<MetadataResult> resolveUnknownCreate(
+      UUID id, MetadataResult result, long deadline) {
+    if (MetadataResults.code(result).outcome() != Outcome.UNKNOWN) {
+      return CompletableFuture.completedFuture(result);
+    }
+    long waitUntil = Math.min(deadline, scheduler.nowMillis() + UNKNOWN_OUTCOME_WAIT_MILLIS);
+    return await(() -> state().topic(id) != null, waitUntil)
+        .thenApply(created -> created ? MetadataResult.getDefaultInstance() : result);
+  }
+
+  /** Counts the partitions without a leader. A missing topic has none. */
+  private long leaderless(UUID topicId) {
+    TopicEntry topic = state().topic(topicId);
+    return IntStream.range(0, topic == null ? 0 : topic.partitions().size())
+        .filter(p -> leaders.leader(topicId, p).broker() == 0)
+        .count();
+  }
+
+  private CreateTopicResponse createResponse(String name, UUID id, MetadataResult result) {
+    MetadataState state = state();
+    TopicEntry topic = state.topic(id);
+    var response = CreateTopicResponse.newBuilder().setContext(context(result));
+    if (!MetadataResults.isDone(result)) {
+      return response.build();
+    }
+    if (state.index() < result.getIndex()) {
+      response.setContext(inProgress(name, "this broker has not applied the change yet"));
+    } else if (topic == null) {
+      response.setContext(
+          context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was created and then deleted"));
+    } else {
+      int total = topic.partitions().size();
+      long led = total - leaderless(id);
+      if (led < total) {
+        response.setContext(
+            inProgress(name, "only " + led + " of " + total + " partitions have a leader"));
+      }
+      response.setTopic(describer.describe(topic));
+    }
+    return response.build();
+  }
+
+  private ResponseContext inProgress(String name, String reason) {
+    return context(
+        ErrorCode.IN_PROGRESS,
+        "topic %s was created, but %s; see `topic describe %s`".formatted(name, reason, name));
   }
 
   @Override
   public CompletableFuture<AlterTopicResponse> alterTopic(AlterTopicRequest request) {
-    return topics.alterTopic(request);
+    String name = request.getName();
+    var command = MetadataCommands.alterTopic(name, request.getTopicId(), request.getChanges());
+    return submitAndApply(command, deadline(request.getContext()))
+        .thenApply(result -> alterResponse(name, result));
+  }
+
+  private AlterTopicResponse alterResponse(String name, MetadataResult result) {
+    var response = AlterTopicResponse.newBuilder().setContext(context(result));
+    if (MetadataResults.isDone(result)) {
+      TopicEntry topic = state().topic(name);
+      if (topic == null) {
+        response.setContext(
+            context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was changed and then deleted"));
+      } else {
+        response.setTopic(describer.describe(topic));
+      }
+    }
+    return response.build();
   }
 
   @Override
   public CompletableFuture<DeleteTopicResponse> deleteTopic(DeleteTopicRequest request) {
-    return topics.deleteTopic(request);
+    try {
+      TopicSettingsRules.checkName(request.getName());
+    } catch (CommandRejectedException e) {
+      return CompletableFuture.completedFuture(
+          DeleteTopicResponse.newBuilder().setContext(context(e.code(), e.getMessage())).build());
+    }
+    var command = MetadataCommands.deleteTopic(request.getName(), request.getTopicId());
+    return submitAndApply(command, deadline(request.getContext()))
+        .thenApply(result -> DeleteTopicResponse.newBuilder().setContext(context(result)).build());
   }
 
-  /** Stops listening; requests in progress end at their deadlines. */
-  @Override
-  public synchronized void close() {
-    closed = true;
-    group.removeListener(metadataListener);
-    leaders.removeListener(leaderListener);
-    sweep.cancel();
+  /**
+   * Commits a client's command and waits for the local state, so that the client reads its write.
+   */
+  private CompletableFuture<MetadataResult> submitAndApply(MetadataCommand command, long deadline) {
+    return submitter
+        .submit(command, deadline - scheduler.nowMillis(), CommandSubmitter.CLIENT_PATIENCE_MILLIS)
+        .thenCompose(
+            result -> {
+              long index = MetadataResults.isDone(result) ? result.getIndex() : 0;
+              return await(() -> state().index() >= index, deadline).thenApply(met -> result);
+            });
+  }
+
+  /** Completes with true once a condition on the metadata or leaders holds, or false on timeout. */
+  private CompletableFuture<Boolean> await(BooleanSupplier condition, long deadline) {
+    CompletableFuture<Boolean> future = new CompletableFuture<>();
+    waiters.put(future, condition);
+    var timeout =
+        scheduler.schedule(deadline - scheduler.nowMillis(), () -> future.complete(false));
+    future.thenRun(timeout::cancel).thenRun(() -> waiters.remove(future));
+    // Check after registering, so that a concurrent change is not missed.
+    if (condition.getAsBoolean()) {
+      future.complete(true);
+    }
+    return future;
+  }
+
+  private void checkWaiters() {
+    for (var waiter : waiters.entrySet()) {
+      if (waiter.getValue().getAsBoolean()) {
+        waiter.getKey().complete(true);
+      }
+    }
+  }
+
+  private long deadline(RequestContext context) {
+    return scheduler.nowMillis() + Deadlines.millisFor(context);
+  }
+
+  private ResponseContext context(MetadataResult result) {
+    return context(MetadataResults.code(result), result.getErrorText());
+  }
+
+  private ResponseContext context(ErrorCode code, String text) {
+    var context = ResponseContext.newBuilder().setMetadataIndex(state().index());
+    if (code != ErrorCode.NONE) {
+      context.setError(Errors.info(code, text));
+    }
+    return context.build();
   }
 }

@@ -2,31 +2,33 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.peer.BrokerAddresses;
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.PeerNetwork;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Who the other brokers are, where they listen and whether they are up, as far as this one knows.
- *
- * <p>Owns: the failure detector, from {@link #watch} on.
- *
- * <p>Threads: any; nothing blocks.
+ * This broker's view of the other brokers. It combines the metadata with the failure detector, and
+ * passes registered addresses and incarnations to the peer network. Thread-safe.
  */
-public final class ClusterPeers implements AutoCloseable {
+public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
 
-  /** No leader is moved to a broker before it has been up for so long. */
+  /** Minimum uptime before the balancer transfers leadership to a broker. */
   private static final long STABLE_AFTER_MILLIS = 10_000;
 
   private final int self;
@@ -37,10 +39,11 @@ public final class ClusterPeers implements AutoCloseable {
   private final PeerNetwork network;
   private final MetadataGroup metadataGroup;
   private final AtomicInteger roundRobin = new AtomicInteger();
-  private volatile FailureDetector detector;
 
   /**
-   * @param configured those of the configuration file, with or without this one
+   * Creates the view.
+   *
+   * @param configured broker ids from the configuration file
    */
   public ClusterPeers(
       DataDirectory directory,
@@ -58,12 +61,12 @@ public final class ClusterPeers implements AutoCloseable {
     this.metadataGroup = metadataGroup;
   }
 
-  /** Tells the listener from now on who goes down and who comes up. */
+  /** Starts the failure detector. */
   public void watch(FailureDetector.Listener listener) {
-    detector = FailureDetector.start(network, listener);
+    network.watch(listener);
   }
 
-  /** Everybody that this broker has heard of. */
+  /** Returns the ids of all other known brokers. */
   public Collection<Integer> all() {
     Collection<Integer> others = new TreeSet<>(directory.bootstrapVoters());
     if (directory.joins()) {
@@ -78,7 +81,7 @@ public final class ClusterPeers implements AutoCloseable {
     return all().stream().filter(broker -> !isUp(broker)).toList();
   }
 
-  /** Another one at each call, so that the one that can answer is found; 0 = none. */
+  @Override
   public int nextConnected() {
     List<Integer> connected = network.connectedPeers();
     return connected.isEmpty()
@@ -87,9 +90,9 @@ public final class ClusterPeers implements AutoCloseable {
   }
 
   /**
-   * Who has a replica of a group, or shall have one.
+   * Returns the brokers assigned to a Raft group.
    *
-   * @param id of the group; null: it is no partition that is known here
+   * @param id the local replica, or null if the group is not a known partition
    */
   public Collection<Integer> holdersOf(String groupName, ReplicaId id) {
     RaftGroupId key =
@@ -98,43 +101,43 @@ public final class ClusterPeers implements AutoCloseable {
             : id == null ? null : new RaftGroupId(id.topicId(), id.partition());
     PartitionEntry group = key == null ? null : metadataGroup.state().group(key);
     if (group == null && key != null && key.isMetadata()) {
-      return network.connectedPeers(); // It joins, and knows nobody but those.
+      return network.connectedPeers(); // A joining broker has no metadata yet.
     }
     return group == null
         ? List.of()
         : group.replicas().stream().map(ReplicaEntry::broker).distinct().toList();
   }
 
-  /** Which replica of the metadata group a broker shall have; 0 = a founder, or not known. */
+  /** Returns the idx of a broker's metadata replica, or 0 if unknown. */
   public int metadataIdxOf(int brokerId) {
     PartitionEntry group = metadataGroup.state().metadataGroup();
     ReplicaEntry replica = group == null ? null : group.onBroker(brokerId);
     return replica == null ? 0 : replica.idx();
   }
 
+  @Override
   public boolean isReachable(int brokerId) {
     return brokerId == self || network.isConnected(brokerId);
   }
 
-  /** Connected, and not silent: a frozen broker keeps its connections. */
+  /** Returns whether a peer is connected and responsive. A paused broker keeps its connections. */
   boolean isUp(int brokerId) {
     return upMillis(brokerId) >= 0;
   }
 
-  /** It was there, and is silent or refuses connections. One that was never there is not down. */
+  @Override
   public boolean isSuspected(int brokerId) {
-    FailureDetector watching = detector;
-    return watching != null && watching.isDown(brokerId);
+    return network.detector().isDown(brokerId);
   }
 
-  /** Up, and its disk answers: a vote needs it. */
+  /** Returns whether a peer is up and its disk is responsive. */
   public boolean canLead(int brokerId) {
     return isUp(brokerId) && !network.disks().hanging().contains(brokerId);
   }
 
   /**
-   * Fit to be given more to lead. A broker that has just started still recovers, and its code is
-   * not compiled yet: a partition that moves there is without a leader for seconds.
+   * Returns whether a broker can take more leaders. A broker that has just started is still
+   * recovering and warming up, so a transfer to it would be slow.
    */
   public boolean isStable(int brokerId) {
     return brokerId == self
@@ -142,40 +145,35 @@ public final class ClusterPeers implements AutoCloseable {
         : canLead(brokerId) && upMillis(brokerId) >= STABLE_AFTER_MILLIS;
   }
 
-  /** For how long another broker has been up; -1 = it is not, or nobody has looked yet. */
+  /** Returns how long a peer has been up, or -1. */
   private long upMillis(int brokerId) {
-    FailureDetector watching = detector;
-    return watching != null && network.isConnected(brokerId) ? watching.upMillis(brokerId) : -1;
+    return network.isConnected(brokerId) ? network.detector().upMillis(brokerId) : -1;
   }
 
-  /** A broker listens at this address now: it said so itself, or whoever started it says so. */
+  /** Records an address learned from a handshake or from the embedding application. */
   public void updateAddress(int brokerId, String host, int port) {
-    if (addresses.saidBy(brokerId, host, port)) {
+    if (addresses.announced(brokerId, new HostPort(host, port))) {
       network.addressesChanged();
     }
     network.addPeer(brokerId);
   }
 
-  /** The metadata may name new brokers and new addresses. FSM thread of the metadata group. */
+  /** Passes the registered brokers to the peer network. May write to disk. */
   public void metadataChanged() {
-    Collection<BrokerEntry> registered = metadataGroup.state().brokers();
-    knownPeers.learn(registered);
-    for (BrokerEntry broker : registered) {
-      if (broker.id() != self) {
-        network.addPeer(broker.id());
-        if (addresses.registered(broker)) {
-          network.addressesChanged();
-        }
+    MetadataState state = metadataGroup.state();
+    Map<Integer, UUID> incarnations = new HashMap<>();
+    state.brokers().forEach(broker -> incarnations.put(broker.id(), broker.incarnation()));
+    knownPeers.learn(incarnations, state.index());
+    for (BrokerEntry broker : state.brokers()) {
+      network.addPeer(broker.id());
+      if (addresses.registered(broker.id(), new HostPort(broker.host(), broker.port()))) {
+        network.addressesChanged();
       }
     }
   }
 
-  /** Nobody is watched any more. */
   @Override
   public void close() {
-    FailureDetector watching = detector;
-    if (watching != null) {
-      watching.close();
-    }
+    network.detector().close();
   }
 }

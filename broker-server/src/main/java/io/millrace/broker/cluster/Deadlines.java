@@ -2,14 +2,14 @@ package io.millrace.broker.cluster;
 
 import io.millrace.protocol.message.RequestContext;
 
-/** How long a request may take here. */
+/** Derives the broker-side timeout of a request from the client's deadline. */
 public final class Deadlines {
 
   static final long DEFAULT_MILLIS = 30_000;
 
   static final long MAX_MILLIS = 300_000;
 
-  /** The answer must be back before the sender gives up, or an honest answer is never read. */
+  /** Time reserved for the response to arrive before the client times out. */
   private static final long MAX_WAY_BACK_MILLIS = 500;
 
   private Deadlines() {}

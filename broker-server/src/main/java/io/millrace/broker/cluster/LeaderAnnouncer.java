@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import java.util.Collection;
@@ -7,23 +8,22 @@ import java.util.TreeMap;
 import java.util.function.Supplier;
 
 /**
- * Tells the other brokers which partitions this one leads.
+ * Announces to the other brokers which partitions this broker leads.
  *
- * <p>Owns: what has changed since the last announcement. New leaders go out together within {@link
- * #BATCH_MILLIS}; a lost leadership, for which the message has no field of its own, goes out as a
- * complete list. A complete list also goes to each newly connected broker and is repeated slowly,
- * so a lost or overtaken announcement heals by itself.
+ * <p>New leaderships are batched into incremental announcements. A full list is sent after losing a
+ * leadership, when a peer connects, and periodically, which makes up for lost or reordered
+ * announcements.
  *
- * <p>Threads: any; sending happens on the scheduler's thread or on the caller of peerConnected.
+ * <p>Thread-safe.
  */
 public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoCloseable {
 
-  /** How long a change waits for others, so that an election of many groups is a few messages. */
+  /** Batching delay, so that many simultaneous elections cause few messages. */
   public static final long BATCH_MILLIS = 5;
 
   public static final long REPEAT_MILLIS = 5000;
 
-  /** Sends to one broker; never blocks, never throws; may lose it. */
+  /** Sends an announcement on a best-effort basis, without blocking. */
   public interface Sender {
     void send(int brokerId, LeaderAnnouncement announcement);
   }
@@ -34,15 +34,12 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
   private final Sender sender;
   private final Scheduler scheduler;
 
-  private final TreeMap<LeaderDirectory.Key, Long> gained = new TreeMap<>();
+  private final TreeMap<RaftGroupId, Long> gained = new TreeMap<>();
   private boolean lost;
   private Scheduler.Scheduled flush;
   private Scheduler.Scheduled repeat;
   private boolean closed;
 
-  /**
-   * @param otherBrokers ids to announce to, asked at each announcement
-   */
   public LeaderAnnouncer(
       int localBrokerId,
       LeaderDirectory directory,
@@ -56,7 +53,6 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
     this.scheduler = scheduler;
   }
 
-  /** Begins to announce. */
   public void start() {
     directory.addListener(this);
     repeatLater();
@@ -65,11 +61,11 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
 
   @Override
   public void leadersChanged() {
-    // Only what this broker leads is announced here.
+    // Only local leaders are announced.
   }
 
   @Override
-  public synchronized void localLeaderChanged(LeaderDirectory.Key key, long term) {
+  public synchronized void localLeaderChanged(RaftGroupId key, long term) {
     if (closed) {
       return;
     }
@@ -115,7 +111,7 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
     sendToAll(directory.localLeaders());
   }
 
-  /** A connection to a broker is up: it may know nothing. */
+  /** Sends the full list to a broker that has just connected. */
   public void peerConnected(int brokerId) {
     sender.send(brokerId, directory.localLeaders());
   }

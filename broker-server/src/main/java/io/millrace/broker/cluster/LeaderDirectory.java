@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.protocol.message.LeaderAnnouncement;
@@ -19,50 +20,42 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Where the leaders of partitions are, as far as this broker heard: from its own replicas, and from
- * the announcements of other brokers.
+ * An in-memory cache of partition leaders, fed by local replicas and by announcements from other
+ * brokers.
  *
- * <p>Owns: soft state in memory. It is a hint, never a reason to acknowledge or to serve anything:
- * Raft decides that at the leader. The highest term wins; an entry stays until a higher term
- * supersedes it or its broker says that it leads no more, and even then its term is remembered so
- * that a late announcement of an older leader is not believed.
+ * <p>Entries are routing hints only: Raft decides whether a broker may serve a request. The highest
+ * term wins. The term is kept after a leader steps down, so that a delayed announcement from an
+ * older leader is ignored.
  *
- * <p>Threads: any. Listeners run on the caller's thread, outside all locks.
+ * <p>Thread-safe. Listeners run on the calling thread, outside the lock.
  */
 public final class LeaderDirectory {
 
   private static final Logger LOG = LoggerFactory.getLogger(LeaderDirectory.class);
 
-  /** A partition. */
-  public record Key(UUID topicId, int partition) implements Comparable<Key> {
-    @Override
-    public int compareTo(Key other) {
-      int byTopic = topicId.compareTo(other.topicId);
-      return byTopic != 0 ? byTopic : Integer.compare(partition, other.partition);
-    }
-  }
-
   /**
-   * @param broker 0 = none known
-   * @param term of that leader, or the highest one heard of
+   * The leader of a partition.
+   *
+   * @param broker broker id, or 0 if unknown
+   * @param term highest known term
    */
   public record Leader(int broker, long term) {
     public static final Leader UNKNOWN = new Leader(0, 0);
   }
 
-  /** Is told after a change; must not block or throw. */
+  /** Receives leader changes. Must not block or throw. */
   public interface Listener {
     void leadersChanged();
 
-    /** This broker began (term above 0) or ceased (0) to lead a partition. */
-    default void localLeaderChanged(Key key, long term) {}
+    /** Called when this broker gains a leadership, or with term 0 when it loses one. */
+    default void localLeaderChanged(RaftGroupId key, long term) {}
   }
 
   private record Entry(int broker, long term, boolean leads) {}
 
   private final int self;
-  private final Map<Key, Entry> entries = new ConcurrentHashMap<>();
-  private final TreeMap<Key, Long> local = new TreeMap<>();
+  private final Map<RaftGroupId, Entry> entries = new ConcurrentHashMap<>();
+  private final TreeMap<RaftGroupId, Long> local = new TreeMap<>();
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
   private Set<UUID> doomed = Set.of();
 
@@ -79,16 +72,16 @@ public final class LeaderDirectory {
   }
 
   public Leader leader(UUID topicId, int partition) {
-    Entry entry = entries.get(new Key(topicId, partition));
+    Entry entry = entries.get(new RaftGroupId(topicId, partition));
     if (entry == null) {
       return Leader.UNKNOWN;
     }
     return new Leader(entry.leads() ? entry.broker() : 0, entry.term());
   }
 
-  /** A replica of this broker leads and is ready; called at leaderStarted. */
+  /** Records that a local replica has become the leader. */
   public void localStarted(UUID topicId, int partition, long term) {
-    Key key = new Key(topicId, partition);
+    RaftGroupId key = new RaftGroupId(topicId, partition);
     boolean changed;
     synchronized (this) {
       local.put(key, term);
@@ -97,9 +90,9 @@ public final class LeaderDirectory {
     localChanged(key, term, changed);
   }
 
-  /** A replica of this broker leads no more, or is being stopped; no effect if it did not lead. */
+  /** Records that a local replica is no longer the leader. Idempotent. */
   public void localStopped(UUID topicId, int partition) {
-    Key key = new Key(topicId, partition);
+    RaftGroupId key = new RaftGroupId(topicId, partition);
     boolean changed;
     synchronized (this) {
       if (local.remove(key) == null) {
@@ -110,14 +103,14 @@ public final class LeaderDirectory {
     localChanged(key, 0, changed);
   }
 
-  private void localChanged(Key key, long term, boolean directoryChanged) {
+  private void localChanged(RaftGroupId key, long term, boolean directoryChanged) {
     listeners.forEach(listener -> listener.localLeaderChanged(key, term));
     if (directoryChanged) {
       listeners.forEach(Listener::leadersChanged);
     }
   }
 
-  /** Takes what another broker announces. Malformed parts are skipped. */
+  /** Applies another broker's announcement, skipping malformed entries. */
   public void announced(LeaderAnnouncement announcement) {
     int broker = announcement.getBrokerId();
     if (broker == self || broker < 1) {
@@ -125,16 +118,16 @@ public final class LeaderDirectory {
     }
     boolean changed = false;
     synchronized (this) {
-      Set<Key> listed = new HashSet<>();
+      Set<RaftGroupId> listed = new HashSet<>();
       for (LedPartition led : announcement.getLedList()) {
         if (Uuids.isUuid(led.getTopicId()) && led.getPartition() >= 0 && led.getTerm() > 0) {
-          Key key = new Key(Uuids.of(led.getTopicId()), led.getPartition());
+          RaftGroupId key = new RaftGroupId(Uuids.of(led.getTopicId()), led.getPartition());
           listed.add(key);
           changed |= put(key, broker, led.getTerm());
         }
       }
       if (announcement.getComplete()) {
-        for (Key key : entries.keySet()) {
+        for (RaftGroupId key : entries.keySet()) {
           changed |= !listed.contains(key) && remove(key, broker);
         }
       }
@@ -144,14 +137,14 @@ public final class LeaderDirectory {
     }
   }
 
-  private boolean put(Key key, int broker, long term) {
+  private boolean put(RaftGroupId key, int broker, long term) {
     Entry known = entries.get(key);
     if (known != null && known.term() > term) {
       return false;
     }
     if (known != null && known.term() == term && known.broker() != broker) {
       LOG.error(
-          "brokers {} and {} both say that they lead {} in term {}; the first one is kept",
+          "Brokers {} and {} both claim to lead {} in term {}; ignoring the second",
           known.broker(),
           broker,
           key,
@@ -163,7 +156,7 @@ public final class LeaderDirectory {
     return !entry.equals(known);
   }
 
-  private boolean remove(Key key, int broker) {
+  private boolean remove(RaftGroupId key, int broker) {
     Entry known = entries.get(key);
     if (known == null || known.broker() != broker || !known.leads()) {
       return false;
@@ -172,7 +165,7 @@ public final class LeaderDirectory {
     return true;
   }
 
-  /** Everything that this broker leads, as a complete announcement. */
+  /** Returns a full announcement of the partitions that this broker leads. */
   public synchronized LeaderAnnouncement localLeaders() {
     LeaderAnnouncement.Builder all =
         LeaderAnnouncement.newBuilder().setBrokerId(self).setComplete(true);
@@ -180,7 +173,7 @@ public final class LeaderDirectory {
     return all.build();
   }
 
-  static LedPartition toMessage(Key key, long term) {
+  static LedPartition toMessage(RaftGroupId key, long term) {
     return LedPartition.newBuilder()
         .setTopicId(Uuids.toBytes(key.topicId()))
         .setPartition(key.partition())
@@ -189,12 +182,12 @@ public final class LeaderDirectory {
   }
 
   /**
-   * Forgets topics that are not there at two calls in a row: between the calls a topic that was
-   * merely created a moment ago becomes known.
+   * Removes topics that were missing in two consecutive calls. One call is not enough, because an
+   * announcement can arrive before the metadata of a new topic.
    */
   public synchronized void forgetTopics(Predicate<UUID> exists) {
     Set<UUID> unknown = new HashSet<>();
-    for (Key key : entries.keySet()) {
+    for (RaftGroupId key : entries.keySet()) {
       if (!exists.test(key.topicId())) {
         unknown.add(key.topicId());
       }
@@ -205,35 +198,21 @@ public final class LeaderDirectory {
     doomed = unknown;
   }
 
-  /** Number of partitions in memory, for the list of what grows. */
-  public int size() {
-    return entries.size();
-  }
-
-  /** Partitions with a replica on this broker that nobody leads, as far as it has heard. */
-  public List<Key> withoutLeader(MetadataState state) {
-    List<Key> found = new ArrayList<>();
+  /** Returns the partitions that have a local replica and no known leader. */
+  public List<RaftGroupId> withoutLeader(MetadataState state) {
+    List<RaftGroupId> found = new ArrayList<>();
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         if (topic.partitions().get(p).onBroker(self) != null
             && leader(topic.id(), p).broker() == 0) {
-          found.add(new Key(topic.id(), p));
+          found.add(new RaftGroupId(topic.id(), p));
         }
       }
     }
     return found;
   }
 
-  /** The partitions that a broker is known to lead. */
-  public List<Key> ledBy(int broker) {
-    List<Key> led = new ArrayList<>();
-    entries.forEach(
-        (key, entry) -> {
-          if (entry.leads() && entry.broker() == broker) {
-            led.add(key);
-          }
-        });
-    led.sort(null);
-    return led;
+  int size() {
+    return entries.size();
   }
 }

@@ -10,33 +10,28 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * The replicas of this broker and their directories, as the {@link Reconciler} drives them. Every
- * method is idempotent: after a crash the reconciler calls it again.
+ * The operations that the {@link Reconciler} performs on local replicas and their directories.
  *
- * <p>Threads: called on the reconciler's thread only; may block on the disk.
- *
- * <p>Errors: an IOException is retried with back-off and shown.
+ * <p>Methods run on the reconciler thread and may block. They must be idempotent, because they are
+ * repeated after a crash or an exception.
  */
 public interface LocalReplicas {
 
-  /** What a replica's directory is. */
+  /** The state of a replica directory. */
   enum DirectoryState {
     MISSING,
-    /**
-     * There, but without the identity that {@link #createDirectory} writes last, or with rot in it.
-     */
+    /** The directory exists, but its identity file is missing or corrupt. */
     EMPTY,
-    /** Created completely: its identity names this replica. */
+    /** The identity file matches the replica. */
     PRESENT,
-    /** Its identity names another cluster, idx or incarnation. */
+    /** The identity file names a different cluster, idx or incarnation. */
     FOREIGN
   }
 
   /**
    * A replica to start.
    *
-   * @param initialVoters brokers of the replicas with which the partition began: the initial
-   *     configuration of its Raft group, for one of them
+   * @param initialVoters brokers in the first configuration of the Raft group
    */
   record Start(ReplicaId id, String topic, TopicSettings settings, List<Integer> initialVoters) {
     public Start {
@@ -44,35 +39,22 @@ public interface LocalReplicas {
     }
   }
 
-  /**
-   * Replicas that were started, in whatever role or health: also those that {@link #start} took but
-   * that may not run in Raft now. They are not started again.
-   */
+  /** Returns the replicas accepted by {@link #start}, regardless of their health. */
   Set<ReplicaId> running();
 
-  /**
-   * All replica directories, whether they run or not; those set aside do not count. Where the idx
-   * cannot be read it is 0.
-   */
+  /** Lists the replica directories, except quarantined ones. An unreadable idx is reported as 0. */
   Set<ReplicaId> directories();
 
   DirectoryState directory(ReplicaId id);
 
   /**
-   * Creates the directory with the replica's identity in it. For one that joins an existing group
-   * it is noted before that it must be completed from a leader before it takes part.
-   *
-   * <p>Durability: when this returns, directory and identity survive a power cut; the identity is
-   * written last, so a half made directory is EMPTY.
+   * Durably creates a replica directory. The identity file is written last, so a crash leaves an
+   * {@code EMPTY} directory. A replica that joins an existing group is first marked as needing a
+   * resync.
    */
   void createDirectory(ReplicaId id) throws IOException;
 
-  /**
-   * As {@link #createDirectory} for each of them; implementations may do several at once, because
-   * each waits for the disk a few times.
-   *
-   * @return what went wrong, by replica; the others are created
-   */
+  /** Creates several directories, possibly in parallel, and returns the failures. */
   default Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids) {
     Map<ReplicaId, Exception> failures = new HashMap<>();
     for (ReplicaId id : ids) {
@@ -86,53 +68,41 @@ public interface LocalReplicas {
   }
 
   /**
-   * Starts the replica in its directory, which must be PRESENT: this never creates one.
-   *
-   * <p>A directory without any log is right only before the first start; implementations remember
-   * durably that a first start happened.
+   * Starts a replica whose directory is {@code PRESENT}. The first start is recorded durably,
+   * because a missing log means data loss from then on.
    */
   void start(Start replica) throws IOException;
 
-  /**
-   * Stops the replica if it runs and moves its directory, if there is one, out of the way. Nothing
-   * is deleted. Forgets a mark of {@link #markNotStarted}.
-   *
-   * <p>Durability: when this returns the move survives a power cut.
-   */
+  /** Stops a replica, durably quarantines its directory and clears {@link #markNotStarted}. */
   void stopAndQuarantine(ReplicaId id) throws IOException;
 
-  /**
-   * Stops a replica of a deleted topic if it runs, and deletes all that is left of it here, also
-   * what was set aside or was already being deleted. Nothing there is fine.
-   */
+  /** Stops a replica of a deleted topic and deletes all its files, including quarantined ones. */
   void stopAndDelete(ReplicaId id) throws IOException;
 
   /**
-   * Stops a replica that left its group, and deletes its directory and votes. Nothing there is
-   * fine. Not called once a later replica of the partition was created here.
+   * Stops a replica that left its Raft group and deletes its directory and hard state. Never called
+   * after a newer replica of the partition was created on this broker.
    */
   void discard(ReplicaId id) throws IOException;
 
   /**
-   * Makes a new directory for a replica whose own is gone, if this broker still knows what it has
-   * voted: then it can be completed from the others and keeps its identity.
+   * Recreates a lost directory if the replica's hard state survived, so that it can resync under
+   * the same identity. The replica is durably barred from voting first.
    *
-   * <p>Durability: before the directory exists it is noted that the replica must not vote.
-   *
-   * @return false if that is not so; nothing was changed
+   * @return false if the hard state is lost too, in which case nothing is changed
    */
   default boolean recreateLost(ReplicaId id) throws IOException {
     return false;
   }
 
-  /** True if another broker leads the replica's partition, as far as this one has heard. */
+  /** Returns whether another broker is known to lead the partition. */
   default boolean isLedElsewhere(ReplicaId id) {
     return false;
   }
 
-  /** The replica is not started and why; shown in the broker's status until it starts. */
+  /** Shows in the broker status why a replica is not running. */
   void markNotStarted(ReplicaId id, String topic, String reason);
 
-  /** Forgets a mark of {@link #markNotStarted}: no such replica is wanted here any more. */
+  /** Clears {@link #markNotStarted} for a replica that is no longer assigned to this broker. */
   void forgetNotStarted(ReplicaId id);
 }

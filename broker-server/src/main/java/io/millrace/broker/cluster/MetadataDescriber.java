@@ -2,9 +2,9 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.AcceptedLoss;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.MetadataTransitions;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -21,38 +21,34 @@ import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicInfo;
-import java.util.function.IntPredicate;
 
-/** Answers metadata requests from local knowledge. Threads: any. */
+/** Serves metadata requests from the local state. Thread-safe. */
 final class MetadataDescriber {
 
   private final LocalBroker self;
   private final MetadataGroup group;
   private final LeaderDirectory leaders;
-  private final IntPredicate reachable;
-  private volatile IntPredicate seemsDown = broker -> false;
+  private final BrokerLiveness liveness;
 
   MetadataDescriber(
-      LocalBroker self, MetadataGroup group, LeaderDirectory leaders, IntPredicate reachable) {
+      LocalBroker self, MetadataGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
     this.self = self;
     this.group = group;
     this.leaders = leaders;
-    this.reachable = reachable;
-  }
-
-  /** See {@link ClusterMetadata#giveUpOn}. */
-  void doubt(IntPredicate broker) {
-    seemsDown = broker;
+    this.liveness = liveness;
   }
 
   /**
-   * Whether this broker would have heard of a new topic. One that is cut off knows an old state,
-   * and a client would believe that what is not in it does not exist.
+   * Returns whether this broker is receiving metadata updates. An isolated broker must not tell
+   * clients that a topic does not exist.
    */
   private boolean hearsOfNewTopics() {
     int leader = group.leader();
     return group.isFresh()
-        || leader != 0 && leader != self.id() && reachable.test(leader) && !seemsDown.test(leader);
+        || leader != 0
+            && leader != self.id()
+            && liveness.isReachable(leader)
+            && !liveness.isSuspected(leader);
   }
 
   MetadataResponse describe(MetadataRequest request) {
@@ -68,13 +64,8 @@ final class MetadataDescriber {
       context.setError(
           Errors.info(
               ErrorCode.NOT_READY,
-              "broker "
-                  + self.id()
-                  + " knows the metadata up to index "
-                  + state.index()
-                  + ", you have seen "
-                  + seen
-                  + ": ask another broker, or again after a moment"));
+              "broker %s is at metadata index %s, but the client has seen %s; retry"
+                  .formatted(self.id(), state.index(), seen)));
       return response.setContext(context).build();
     }
     response.setContext(context);
@@ -98,7 +89,7 @@ final class MetadataDescriber {
 
   private BrokerInfo describe(MetadataState state, BrokerEntry broker) {
     int replicas = 0;
-    // Its target has given the vote away before the group has.
+    // The Raft configuration may still contain a voter that the target has dropped.
     boolean voter = group.memberBrokers().contains(broker.id());
     for (RaftGroupId key : state.groupKeys()) {
       for (ReplicaEntry replica : state.group(key).replicas()) {
@@ -115,7 +106,7 @@ final class MetadataDescriber {
         .setHost(broker.host())
         .setPort(broker.port())
         .setIncarnation(broker.incarnation().toString())
-        .setReachable(broker.id() == self.id() || reachable.test(broker.id()))
+        .setReachable(liveness.isReachable(broker.id()))
         .setDraining(broker.draining())
         .setReplicas(replicas)
         .setMetadataVoter(voter)
@@ -138,15 +129,13 @@ final class MetadataDescriber {
         .setName(name)
         .setError(
             hearsOfNewTopics()
-                ? Errors.info(ErrorCode.UNKNOWN_TOPIC, MetadataTransitions.unknownText(name))
+                ? Errors.info(
+                    ErrorCode.UNKNOWN_TOPIC,
+                    CommandRejectedException.unknownTopic(name).getMessage())
                 : Errors.info(
                     ErrorCode.NOT_READY,
-                    "broker "
-                        + self.id()
-                        + " does not know topic '"
-                        + name
-                        + "', nor hear the metadata leader: ask another broker, or again after a"
-                        + " moment"))
+                    "broker %s cannot look up topic '%s' without a metadata leader; retry"
+                        .formatted(self.id(), name)))
         .build();
   }
 

@@ -4,18 +4,14 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import java.util.concurrent.CompletableFuture;
 
-/**
- * Takes a command to the leader of the metadata group on another broker, where {@link
- * MetadataService#submitForwarded} runs it.
- */
+/** Sends a command to {@link MetadataService#submitForwarded} on the metadata leader. */
 public interface MetadataForwarder {
 
   /**
-   * Never blocks and never throws.
+   * Forwards a command without blocking.
    *
-   * @param timeoutMillis how long the caller waits
-   * @return the leader's result; or failed with a MillraceException of outcome NOT_DONE if the
-   *     command was certainly not received, else with any other exception
+   * @return the leader's result. A {@code MillraceException} with outcome {@code NOT_DONE} means
+   *     that the command was not received. After any other failure the outcome is unknown.
    */
   CompletableFuture<MetadataResult> forward(
       int leaderBrokerId, MetadataCommand command, long timeoutMillis);

@@ -12,40 +12,53 @@ import io.millrace.protocol.message.DeleteTopicResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 
 /**
- * What the rest of the broker asks of the cluster's metadata. Every broker answers; changes go
- * through the leader of the metadata group wherever it is.
+ * Reads and changes the cluster metadata. Reads are local. Changes are forwarded to the metadata
+ * leader.
  *
- * <p>Threads: any; nothing blocks. Futures complete exactly once and never exceptionally: a failure
- * is an error in the result or in the response's context. They complete on a thread of this package
- * or of the Raft group, which the caller must not block.
+ * <p>Thread-safe and non-blocking. Futures never complete exceptionally: errors are part of the
+ * result. Callbacks run on internal threads and must not block.
  */
 public interface MetadataService {
 
-  /** The newest local state; committed, possibly behind. */
+  /** Returns the local state, which is committed but may be stale. */
   MetadataState state();
 
-  /** Brokers, topics and leaders as this broker knows them, with the index of that knowledge. */
+  /** Describes the brokers, topics and leaders known to this broker. */
   MetadataResponse describe(MetadataRequest request);
 
   /**
-   * Runs a command and gives its result, once it is committed.
+   * Commits a command and returns its result.
    *
-   * @param timeoutMillis end of all attempts; then NO_METADATA_LEADER if it is certainly not done,
-   *     else an error of outcome UNKNOWN
+   * @param timeoutMillis limit for all attempts. The outcome of the resulting error tells whether
+   *     the command may still be applied.
    */
   CompletableFuture<MetadataResult> submit(MetadataCommand command, long timeoutMillis);
 
-  /** A command from {@link MetadataForwarder} on another broker; NOT_LEADER if not for here. */
+  /** A blocking form of {@link #submit}. Returns the error message, which is empty on success. */
+  default String submitAndWait(MetadataCommand command, long timeoutMillis)
+      throws InterruptedException {
+    try {
+      return submit(command, timeoutMillis).get().getErrorText();
+    } catch (ExecutionException e) {
+      throw new IllegalStateException("submit must not fail exceptionally", e.getCause());
+    }
+  }
+
+  /** Commits a command forwarded by another broker, or returns {@code NOT_LEADER}. */
   CompletableFuture<MetadataResult> submitForwarded(MetadataCommand command, long timeoutMillis);
 
-  /** Done when every partition has a leader; IN_PROGRESS when the topic is there without. */
+  /**
+   * Creates a topic and waits until all partitions have a leader. Returns {@code IN_PROGRESS} if
+   * that wait times out.
+   */
   CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest request);
 
-  /** Done when committed; brokers follow as they learn of it. */
+  /** Commits new topic settings. Brokers apply them asynchronously. */
   CompletableFuture<AlterTopicResponse> alterTopic(AlterTopicRequest request);
 
-  /** Done when committed; brokers remove the replicas afterwards. */
+  /** Commits the deletion of a topic. Brokers remove its replicas asynchronously. */
   CompletableFuture<DeleteTopicResponse> deleteTopic(DeleteTopicRequest request);
 }

@@ -1,7 +1,6 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -11,19 +10,18 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Chooses brokers for the replicas of new partitions. Pure: the same load gives the same placement.
+ * Deterministically chooses brokers for the replicas of new partitions.
  *
- * <p>The preferred leader comes first: the broker with the fewest preferred leaders. The other
- * replicas go where the fewest replicas are, among equals to brokers with more preferred leaders,
- * because one with fewer is about to be chosen as a leader. So topics of one replica count keep
- * both counts within 1 over equal brokers; {@code PlacementProperties} proves that, and a bound of
- * 3 for mixed counts.
+ * <p>The broker with the fewest preferred leaders becomes the preferred leader. Followers go to the
+ * brokers with the fewest replicas. Ties go to brokers with more leaders, since the others will be
+ * chosen as leaders next. Both counts differ by at most 1 between brokers, or by 3 with mixed
+ * replication factors.
  */
 public final class Placement {
 
   private Placement() {}
 
-  /** How many replicas and preferred leaders each broker has; changed as placement goes on. */
+  /** Mutable counts of replicas and preferred leaders per broker. */
   public static final class Load {
     private final Map<Integer, Integer> replicas = new HashMap<>();
     private final Map<Integer, Integer> leaders = new HashMap<>();
@@ -32,13 +30,13 @@ public final class Placement {
       Load load = new Load();
       for (TopicEntry topic : topics) {
         for (PartitionEntry partition : topic.partitions()) {
-          load.add(partition.voters().stream().map(ReplicaEntry::broker).toList());
+          load.add(partition.voterBrokers());
         }
       }
       return load;
     }
 
-    /** Counts one partition whose preferred leader comes first. */
+    /** Counts a partition, given its brokers with the preferred leader first. */
     public void add(List<Integer> brokers) {
       brokers.forEach(broker -> replicas.merge(broker, 1, Integer::sum));
       leaders.merge(brokers.get(0), 1, Integer::sum);
@@ -54,12 +52,11 @@ public final class Placement {
   }
 
   /**
-   * Places new partitions and adds them to the load.
+   * Places new partitions and adds them to {@code load}.
    *
-   * @param brokers that are up
-   * @param down get what is left over when there are fewer of the others than replicas, and lead
-   *     nothing
-   * @return for each partition its brokers, the preferred leader first
+   * @param brokers available brokers
+   * @param down unavailable brokers, used as followers only if too few are available
+   * @return the brokers of each partition, preferred leader first
    * @throws IllegalArgumentException if there are fewer brokers than replicas
    */
   public static List<List<Integer>> place(
@@ -70,12 +67,8 @@ public final class Placement {
       Load load) {
     if (replicas < 1 || brokers.isEmpty() || replicas > brokers.size() + down.size()) {
       throw new IllegalArgumentException(
-          replicas
-              + " replicas cannot be placed on "
-              + brokers.size()
-              + " brokers and "
-              + down.size()
-              + " that are down");
+          "cannot place %s replicas on %s available and %s unavailable brokers"
+              .formatted(replicas, brokers.size(), down.size()));
     }
     int now = Math.min(replicas, brokers.size());
     List<List<Integer>> placed = new ArrayList<>(partitions);
@@ -94,7 +87,7 @@ public final class Placement {
   private static List<Integer> placeOne(int replicas, Collection<Integer> brokers, Load load) {
     Comparator<Integer> byLeaders =
         replicas == 1
-            // Leader and only replica at once: no later choice evens out the replicas.
+            // Without followers, this choice has to balance both counts.
             ? Comparator.<Integer>comparingInt(b -> load.replicas(b) + load.leaders(b))
                 .thenComparingInt(load::leaders)
             : Comparator.<Integer>comparingInt(load::leaders).thenComparingInt(load::replicas);

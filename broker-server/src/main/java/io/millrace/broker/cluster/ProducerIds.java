@@ -13,18 +13,16 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Gives producer ids out of blocks that the metadata group hands to this broker. An id is given at
- * most once, ever: what is left of a block is forgotten when the broker stops.
+ * Allocates producer ids from blocks reserved in the metadata log. An id is never reused: the rest
+ * of a block is discarded when the broker stops.
  *
- * <p>Owns: the present block, and the requests that wait for the next one.
- *
- * <p>Threads: any; nothing blocks.
+ * <p>Thread-safe and non-blocking.
  */
 public final class ProducerIds {
 
   public static final int BLOCK = 1000;
 
-  /** Requests beyond this wait for nobody: each holds a connection and a new client retries. */
+  /** Maximum number of requests waiting for a block. Further requests are throttled. */
   static final int MAX_WAITING = 10_000;
 
   static final long FETCH_TIMEOUT_MILLIS = 10_000;
@@ -42,8 +40,8 @@ public final class ProducerIds {
   }
 
   /**
-   * @return a new id, or failed with a MillraceException of outcome NOT_DONE: no id was given, and
-   *     one that may have been reserved is never used
+   * Returns a new id. The future fails with a retriable {@link MillraceException} if none is
+   * available.
    */
   public CompletableFuture<Long> next() {
     CompletableFuture<Long> future = new CompletableFuture<>();
@@ -55,7 +53,7 @@ public final class ProducerIds {
         future.completeExceptionally(
             new MillraceException(
                 ErrorCode.THROTTLED,
-                MAX_WAITING + " requests wait for a producer id: wait a little"));
+                MAX_WAITING + " requests are waiting for a producer id; retry later"));
       } else {
         waiting.add(future);
         fetch = !fetching;
@@ -91,7 +89,7 @@ public final class ProducerIds {
         MillraceException failure =
             new MillraceException(
                 ErrorCode.NO_METADATA_LEADER,
-                "no producer ids could be reserved: " + result.getErrorText());
+                "failed to reserve producer ids: " + result.getErrorText());
         waiting.forEach(future -> answers.add(() -> future.completeExceptionally(failure)));
         waiting.clear();
       }

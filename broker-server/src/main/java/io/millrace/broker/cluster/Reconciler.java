@@ -8,13 +8,13 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -26,6 +26,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -35,56 +36,51 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes the replicas of this broker what the metadata says they should be. A pass compares and
- * takes the next step for each replica; it keeps nothing that a restart would miss.
+ * Creates, starts and deletes local replicas to match the metadata. Each pass takes the next step
+ * for every replica, so reconciliation resumes after a crash.
  *
  * <pre>
- *  metadata   directory        step
- *  NEW        missing, empty   create it durably (*)
- *  NEW        present          report it as started (*); the next pass sees STARTED
- *  STARTED    present          start
- *  STARTED    missing, empty   if its vote is known: create it as one that must not vote, to be
- *                              completed from the others; the next pass starts it (*)
- *                              otherwise never: its data is lost; shown with the reason, and
- *                              once the others have a leader reported, to be replaced (*)
- *  any        foreign          never: shown with the reason
- *  removed    any              stop, delete; then report it as removed; only then a later
- *                              replica of the partition is created here (*)
- *  deleted    any              stop, set aside, delete; then report it as removed
- *  unknown    any              stop, set aside and keep (*)
- *  (*) only when the local metadata is known not to be behind
+ * metadata  directory       step
+ * new       missing, empty  create the directory durably (*)
+ * new       present         report the replica as started (*)
+ * started   present         start the replica
+ * started   missing, empty  resync if the hard state survived; otherwise report
+ *                           the replica as lost, so that it is replaced (*)
+ * any       foreign         do not start; show the reason in the status
+ * removed   any             stop, delete, report as removed (*)
+ * deleted   any             stop, delete, report as removed
+ * unknown   any             stop and quarantine (*)
+ *
+ * (*) only after the local metadata has caught up
  * </pre>
  *
- * <p>Why in this order (design review A3): an empty replica that votes can make a leader without
- * acknowledged records. So a Raft node starts on an empty directory only before STARTED was
- * committed, and STARTED is committed only after the directory is durable. A lagging copy of the
- * metadata could still say NEW of a replica that was started and lost; therefore (*).
+ * <p>A replica that lost its data must not vote, or it could elect a leader that lacks acknowledged
+ * records. "Started" is therefore committed after the directory is durable and before the Raft node
+ * runs. From then on, a missing directory means data loss. Stale metadata could still show such a
+ * replica as new, hence (*).
  *
- * <p>Threads: {@link #runPass} on one thread, which it may block; {@link #problems} on any.
- *
- * <p>Errors: each failed step is retried with back-off and listed in {@link #problems}.
+ * <p>{@link #runPass} runs on one thread and may block. Failed steps are retried with backoff and
+ * listed in {@link #problems}.
  */
 public final class Reconciler {
 
-  /** Longest pause between passes, for directories that change without a metadata change. */
+  /** Maximum delay between passes, since directories can change without a metadata change. */
   public static final long IDLE_MILLIS = 10_000;
 
-  /**
-   * Shortest pause between passes, so that a step that is due but cannot be taken does not spin.
-   */
+  /** Minimum delay between passes, so that a blocked step does not spin. */
   static final long MIN_PAUSE_MILLIS = 50;
 
-  /** Replicas in one report, so that an entry stays small. */
+  /** Maximum number of replicas in one metadata command. */
   static final int REPORT_SIZE = 200;
 
-  /** Directories between two looks at whether the broker stops. */
+  /** Number of directories created between checks for shutdown. */
   private static final int CREATE_BATCH_SIZE = 64;
 
   static final long REPORT_TIMEOUT_MILLIS = 10_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(Reconciler.class);
 
-  private static final String STOPPED = "the broker stops";
+  private static final String STOPPED = "the broker is shutting down";
 
   private final LocalBroker self;
   private final MetadataService metadata;
@@ -92,16 +88,17 @@ public final class Reconciler {
   private final LocalReplicas local;
   private final LongSupplier nowMillis;
   private final RetryTable retries = new RetryTable();
-  // What was reported and in which entry, until the local state shows it.
+  // Metadata index of each committed report that the local state does not contain yet.
   private final Map<ReplicaId, Long> reported = new HashMap<>();
-  private final Map<ReplicaId, String> notStarted = new TreeMap<>();
+  private final Map<ReplicaId, String> notStarted = new ConcurrentHashMap<>();
   private volatile boolean stopped;
   private volatile MetadataState reconciled = MetadataState.EMPTY;
   private volatile CompletableFuture<MetadataResult> waitingFor;
 
   /**
-   * @param caughtUp whether a state is at least as new as this process, see {@link
-   *     BrokerRegistrar#isCaughtUp(MetadataState)}
+   * Creates a reconciler.
+   *
+   * @param caughtUp see {@link BrokerRegistrar#isCaughtUp(MetadataState)}
    */
   public Reconciler(
       LocalBroker self,
@@ -116,33 +113,33 @@ public final class Reconciler {
     this.nowMillis = nowMillis;
   }
 
-  /** A replica that the metadata wants here. */
+  /** A replica assigned to this broker. */
   private record Target(ReplicaId id, TopicEntry topic, ReplicaEntry replica) {
     LocalReplicas.Start toStart() {
       return new LocalReplicas.Start(
           id, topic.name(), topic.settings(), topic.partition(id.partition()).initialVoters());
     }
 
-    /** An earlier replica of the partition may still be here. */
+    /** Returns whether a removed replica of the partition may still occupy the directory. */
     boolean hasEarlier(LocalBroker self) {
-      return topic.partition(id.partition()).removedOn(self.id(), self.incarnation()) != null;
+      return topic.partition(id.partition()).removed().stream()
+          .anyMatch(r -> r.isOn(self.id(), self.incarnation()));
     }
   }
 
-  /**
-   * One pass over all replicas.
-   *
-   * @return milliseconds after which the next pass is due without any change
-   */
+  /** Reconciles all replicas, and returns the delay until the next pass in milliseconds. */
   public long runPass() throws InterruptedException {
     MetadataState state = metadata.state();
     boolean current = caughtUp.test(state);
     List<Target> targets = targetsIn(state);
     reported.values().removeIf(index -> index <= state.index());
 
-    // First: its place is needed for a later replica of the same partition.
+    // Delete removed replicas first, because a successor needs the same directory.
     List<ReplicaId> removed = removedHere(state);
-    report("removed", current ? discard(removed) : List.of(), MetadataCommands::replicasRemoved);
+    report(
+        "removed",
+        current ? delete(removed, local::discard) : List.of(),
+        MetadataCommands::replicasRemoved);
 
     Set<ReplicaId> running = local.running();
     List<Target> toCreate = new ArrayList<>();
@@ -154,7 +151,7 @@ public final class Reconciler {
       }
       if (running.contains(target.id())) {
         retries.succeeded(target.id());
-        clearNotStarted(target.id());
+        notStarted.remove(target.id());
       } else if (retries.isDue(target.id(), nowMillis.getAsLong())) {
         step(target, current, toCreate, toReport, lost);
       }
@@ -162,10 +159,10 @@ public final class Reconciler {
     create(toCreate, toReport);
     report("started", toReport, MetadataCommands::replicasStarted);
     report("lost", lost, MetadataCommands::replicasLost);
-    // Read once: it is one small file for each directory.
+    // List only once, because listing reads a file in every directory.
     Set<ReplicaId> directories = local.directories();
     Set<ReplicaId> deleted = deletedHere(state, directories);
-    report("removed", removeDeleted(deleted), MetadataCommands::replicasRemoved);
+    report("removed", delete(deleted, this::deleteWithTopic), MetadataCommands::replicasRemoved);
     if (current && !stopped) {
       quarantineUnknown(state, directories);
     }
@@ -177,15 +174,12 @@ public final class Reconciler {
     return Math.max(MIN_PAUSE_MILLIS, Math.min(IDLE_MILLIS, millisUntilRetry()));
   }
 
-  /**
-   * The newest state that a whole pass has gone through: each replica that it wants here is started
-   * or has a problem that is shown. Any thread.
-   */
+  /** Returns the state used by the last complete pass. Thread-safe. */
   public MetadataState lastReconciled() {
     return reconciled;
   }
 
-  /** Until the earliest retry of a failed step; Long.MAX_VALUE without one. */
+  /** Returns the time until the earliest retry, or {@code Long.MAX_VALUE}. */
   long millisUntilRetry() {
     return retries.millisUntilNext(nowMillis.getAsLong());
   }
@@ -203,7 +197,10 @@ public final class Reconciler {
     return targets;
   }
 
-  /** Of this directory, or, so that it is shown, of an earlier one of this broker. */
+  /**
+   * Returns the replica of this data directory or, for error reporting, that of another
+   * incarnation.
+   */
   private ReplicaEntry ownIn(PartitionEntry partition) {
     ReplicaEntry found = partition.onBroker(self.id());
     for (ReplicaEntry replica : partition.replicas()) {
@@ -226,31 +223,29 @@ public final class Reconciler {
     if (!target.replica().incarnation().equals(self.incarnation())) {
       markNotStarted(
           target,
-          "it belongs to data directory "
-              + target.replica().incarnation()
-              + ", this broker has "
-              + self.incarnation());
+          "it belongs to data directory %s, but this broker has %s"
+              .formatted(target.replica().incarnation(), self.incarnation()));
       return;
     }
     try {
       DirectoryState directory = local.directory(id);
       if (target.hasEarlier(self)) {
-        return; // Its directory and votes are in the way; their end is reported first.
+        return; // Wait until the previous replica has been deleted.
       }
       if (directory == DirectoryState.FOREIGN) {
         if (!current || !quarantineRetired(target)) {
-          markNotStarted(target, "its directory belongs to another replica: move that away");
+          markNotStarted(
+              target, "its directory belongs to another replica; move the directory away");
         }
       } else if (target.replica().started()) {
         if (directory == DirectoryState.PRESENT) {
           local.start(target.toStart());
           retries.succeeded(id);
-          clearNotStarted(id);
+          notStarted.remove(id);
         } else if (current && !local.recreateLost(id)) {
-          // Not before: in an old state a topic can still be there that was deleted meanwhile.
           if (canBeReplaced(target)) {
             if (directory == DirectoryState.EMPTY) {
-              local.stopAndQuarantine(id); // Nobody knows what that is; its successor begins anew.
+              local.stopAndQuarantine(id); // Keep the unidentified files.
             }
             lost.add(id);
           }
@@ -269,8 +264,8 @@ public final class Reconciler {
   }
 
   /**
-   * Without a leader among the others it could be the last one that somebody can restore. One that
-   * leaves has its successor already.
+   * Replaces a lost replica only while another broker leads the partition. Otherwise, restoring its
+   * directory might be the only way to regain a majority.
    */
   private boolean canBeReplaced(Target target) {
     return metadata.state().featureLevel() >= MetadataState.LOST_REPLICAS_FEATURE_LEVEL
@@ -279,7 +274,7 @@ public final class Reconciler {
         && !reported.containsKey(target.id());
   }
 
-  /** A directory of this broker from before it was given up: kept, and out of the way. */
+  /** Quarantines a retired replica that occupies the target's directory, if there is one. */
   private boolean quarantineRetired(Target target) throws IOException {
     ReplicaId id = target.id();
     for (ReplicaId present : local.directories()) {
@@ -287,7 +282,7 @@ public final class Reconciler {
           && present.partition() == id.partition()
           && present.idx() != id.idx()
           && target.topic().partition(id.partition()).isRetired(self.id(), present.idx())) {
-        LOG.warn("{} is a replica no more: it is set aside, not deleted", present);
+        LOG.warn("Quarantining the retired replica of {}", nameOf(present));
         local.stopAndQuarantine(present);
         return true;
       }
@@ -300,7 +295,7 @@ public final class Reconciler {
     markNotStarted(target, "cannot start: " + cause.getMessage());
   }
 
-  /** Creates directories and adds those that it created to what is to be reported. */
+  /** Creates directories and adds the successful ones to {@code toReport}. */
   private void create(List<Target> toCreate, List<ReplicaId> toReport) {
     for (int from = 0; from < toCreate.size() && !stopped; from += CREATE_BATCH_SIZE) {
       List<Target> batch =
@@ -319,17 +314,16 @@ public final class Reconciler {
   }
 
   private static String lostText(DirectoryState directory, boolean only) {
-    return "it was started before and its directory is now "
+    return "its directory is "
         + (directory == DirectoryState.MISSING ? "missing" : "empty")
-        + ": its data is lost, and what it voted for is not known. It does not start empty, because"
-        + " its vote could then lose acknowledged records; "
+        + ": its data is lost, and so is its Raft hard state. Starting empty could lose"
+        + " acknowledged records; "
         + (only
-            ? "restore the directory, or end the topic with `topic delete`"
-            : "it is replaced as soon as the others have a leader; if they are too few for one, `partition"
-                + " recover` goes on with what is left");
+            ? "restore the directory, or run `topic delete`"
+            : "it will be replaced once the other replicas elect a leader. If they have no"
+                + " majority, run `partition recover`");
   }
 
-  /** Makes the command that reports replicas of this broker. */
   private interface Report {
     MetadataCommand of(int broker, UUID incarnation, List<ReplicaId> replicas);
   }
@@ -345,7 +339,7 @@ public final class Reconciler {
     }
   }
 
-  /** Null if the report is committed. */
+  /** Commits a report, and returns an error message or null. */
   private String submit(MetadataCommand command, List<ReplicaId> replicas)
       throws InterruptedException {
     try {
@@ -373,8 +367,8 @@ public final class Reconciler {
   }
 
   /**
-   * Ends the present pass after its present step. The thread is not interrupted: that would close
-   * the file it is just writing.
+   * Ends the current pass early. The thread is not interrupted, because that would close a file in
+   * use.
    */
   public void stop() {
     stopped = true;
@@ -398,26 +392,30 @@ public final class Reconciler {
     return here;
   }
 
-  /** Those of which nothing is left here and that are not yet reported. */
-  private List<ReplicaId> discard(List<ReplicaId> removedHere) {
-    List<ReplicaId> gone = new ArrayList<>();
-    for (ReplicaId id : removedHere) {
+  private interface Deletion {
+    void delete(ReplicaId id) throws IOException;
+  }
+
+  /** Deletes replicas and returns those to report as removed. */
+  private List<ReplicaId> delete(Collection<ReplicaId> replicas, Deletion deletion) {
+    List<ReplicaId> deleted = new ArrayList<>();
+    for (ReplicaId id : replicas) {
       if (!stopped && !reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong())) {
         try {
-          local.discard(id);
-          clearNotStarted(id);
-          gone.add(id);
+          deletion.delete(id);
+          notStarted.remove(id);
+          deleted.add(id);
         } catch (IOException | RuntimeException e) {
-          failed(id, "cannot remove the replica, which left its group: " + e.getMessage(), e);
+          failed(id, "cannot remove the replica: " + e.getMessage(), e);
         }
       }
     }
-    return gone;
+    return deleted;
   }
 
   /**
-   * What is here of deleted topics, and then what the metadata names. That may be other replicas:
-   * of a partition that was recovered while this broker was away it names only the later ones.
+   * Returns the replicas of deleted topics that are on disk or in a tombstone. The two differ if a
+   * partition was recovered while this broker was down.
    */
   private Set<ReplicaId> deletedHere(MetadataState state, Set<ReplicaId> directories) {
     Set<ReplicaId> here = new LinkedHashSet<>(directories);
@@ -433,37 +431,16 @@ public final class Reconciler {
     return here;
   }
 
-  /** Replicas of deleted topics of which nothing is left here and that are not yet reported. */
-  private List<ReplicaId> removeDeleted(Set<ReplicaId> deletedHere) {
-    List<ReplicaId> removed = new ArrayList<>();
-    for (ReplicaId id : deletedHere) {
-      if (!stopped
-          && !reported.containsKey(id)
-          && retries.isDue(id, nowMillis.getAsLong())
-          && remove(id)) {
-        removed.add(id);
-      }
+  private void deleteWithTopic(ReplicaId id) throws IOException {
+    if (local.directory(id) == DirectoryState.FOREIGN) {
+      throw new IOException("its directory belongs to another replica; move the directory away");
     }
-    return removed;
-  }
-
-  private boolean remove(ReplicaId id) {
-    try {
-      if (local.directory(id) == DirectoryState.FOREIGN) {
-        throw new IOException("its directory belongs to another replica: move that away");
-      }
-      local.stopAndDelete(id);
-      clearNotStarted(id);
-      return true;
-    } catch (IOException | RuntimeException e) {
-      failed(id, "cannot remove the replica of a deleted topic: " + e.getMessage(), e);
-      return false;
-    }
+    local.stopAndDelete(id);
   }
 
   /**
-   * A directory of a topic that never was, or that was deleted so long ago that nobody remembers:
-   * no proof that its data is worthless, so it is kept.
+   * Quarantines directories that the metadata does not mention. Without a tombstone, their data may
+   * still be needed.
    */
   private void quarantineUnknown(MetadataState state, Set<ReplicaId> directories) {
     Set<ReplicaId> here = new TreeSet<>(directories);
@@ -473,26 +450,24 @@ public final class Reconciler {
       if ((unknown || isAbandoned(state, id)) && retries.isDue(id, nowMillis.getAsLong())) {
         try {
           if (!unknown && local.directory(id) != DirectoryState.PRESENT) {
-            continue; // It does not say that it is this one: perhaps a later one has its place.
+            continue; // The directory may belong to a successor.
           }
           LOG.warn(
-              "{} {}: it is set aside, not deleted",
-              id,
-              unknown ? "belongs to no topic of this cluster" : "is no replica any more");
+              "Quarantining {}: {}",
+              nameOf(id),
+              unknown ? "the topic is unknown" : "the replica was retired");
           local.stopAndQuarantine(id);
           retries.succeeded(id);
         } catch (IOException | RuntimeException e) {
-          failed(id, "cannot set aside the replica of an unknown topic: " + e.getMessage(), e);
+          failed(id, "cannot quarantine the replica: " + e.getMessage(), e);
         }
       }
     }
   }
 
-  /**
-   * Neither wanted nor removed by its group: the group went on without it, or forgot its broker.
-   */
+  /** Returns whether the replica was dropped by an unsafe recovery or by forgetting its broker. */
   private boolean isAbandoned(MetadataState state, ReplicaId id) {
-    PartitionEntry partition = state.group(new RaftGroupId(id.topicId(), id.partition()));
+    PartitionEntry partition = state.group(id.group());
     return partition != null
         && partition.isRetired(self.id(), id.idx())
         && partition.removed().stream()
@@ -503,16 +478,12 @@ public final class Reconciler {
       List<Target> targets, Set<ReplicaId> deleted, Set<ReplicaId> directories) {
     Set<ReplicaId> relevant = new HashSet<>();
     targets.forEach(target -> relevant.add(target.id()));
-    Set<ReplicaId> unwanted;
-    Set<String> stillShown = new HashSet<>();
-    synchronized (notStarted) {
-      unwanted = new TreeSet<>(notStarted.keySet());
-      notStarted.keySet().retainAll(relevant);
-      unwanted.removeAll(notStarted.keySet());
-      notStarted.keySet().forEach(id -> stillShown.add(id.groupName()));
-    }
-    for (ReplicaId id : unwanted) {
-      if (!stillShown.contains(id.groupName())) { // A later replica of the partition may be.
+    Set<ReplicaId> unassigned = new HashSet<>(notStarted.keySet());
+    unassigned.removeAll(relevant);
+    notStarted.keySet().removeAll(unassigned);
+    for (ReplicaId id : unassigned) {
+      // A successor shares the status entry of its partition.
+      if (notStarted.keySet().stream().noneMatch(other -> other.group().equals(id.group()))) {
         local.forgetNotStarted(id);
       }
     }
@@ -524,34 +495,27 @@ public final class Reconciler {
   }
 
   private void failed(ReplicaId id, String reason, Exception cause) {
-    // The stack once; the same failure comes back with every retry.
-    LOG.warn("{}: {}", id, reason, retries.hasFailed(id) ? null : cause);
+    // Log the stack trace only for the first failure.
+    LOG.warn("{}: {}", nameOf(id), reason, retries.hasFailed(id) ? null : cause);
     retries.failed(id, reason, nowMillis.getAsLong());
   }
 
   private void markNotStarted(Target target, String reason) {
-    String before;
-    synchronized (notStarted) {
-      before = notStarted.put(target.id(), reason);
-    }
+    String before = notStarted.put(target.id(), reason);
     if (!reason.equals(before)) {
-      LOG.warn("{} of topic {} is not started: {}", target.id(), target.topic().name(), reason);
+      LOG.warn("Not starting {}: {}", nameOf(target.id()), reason);
       local.markNotStarted(target.id(), target.topic().name(), reason);
     }
   }
 
-  private void clearNotStarted(ReplicaId id) {
-    synchronized (notStarted) {
-      notStarted.remove(id);
-    }
+  private String nameOf(ReplicaId id) {
+    return metadata.state().nameOf(id.group());
   }
 
-  /** What is not as the metadata wants it, and why; for the broker's status. */
+  /** Returns the replicas that do not match the metadata, with the reasons. Thread-safe. */
   public Map<ReplicaId, String> problems() {
     Map<ReplicaId, String> all = new TreeMap<>(retries.reasons());
-    synchronized (notStarted) {
-      all.putAll(notStarted);
-    }
+    all.putAll(notStarted);
     return all;
   }
 }

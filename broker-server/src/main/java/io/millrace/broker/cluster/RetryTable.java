@@ -1,36 +1,33 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.common.Backoff;
 import java.util.Collection;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * Failed steps per replica and when to try again: at once doubled pauses, up to a cap.
- *
- * <p>Threads: one caller, except {@link #reasons}, which any may call.
- */
+/** Tracks failed reconciliation steps per replica, with exponential backoff. Thread-safe. */
 final class RetryTable {
 
   static final long FIRST_PAUSE_MILLIS = 500;
   static final long MAX_PAUSE_MILLIS = 30_000;
 
-  private record Failure(int count, long retryAtMillis, String reason) {}
+  private record Failure(int count, Backoff backoff, long retryAtMillis, String reason) {}
 
   private final Map<ReplicaId, Failure> failures = new TreeMap<>();
 
   synchronized void failed(ReplicaId id, String reason, long nowMillis) {
     Failure before = failures.get(id);
     int count = before == null ? 1 : before.count() + 1;
-    long pause = Math.min(MAX_PAUSE_MILLIS, FIRST_PAUSE_MILLIS << Math.min(16, count - 1));
-    failures.put(id, new Failure(count, nowMillis + pause, reason));
+    Backoff backoff =
+        before == null ? new Backoff(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS) : before.backoff();
+    failures.put(id, new Failure(count, backoff, nowMillis + backoff.nextMillis(), reason));
   }
 
   synchronized void succeeded(ReplicaId id) {
     failures.remove(id);
   }
 
-  /** Forgets replicas that are no concern any more. */
   synchronized void retainAll(Collection<ReplicaId> ids) {
     failures.keySet().retainAll(ids);
   }
@@ -44,7 +41,7 @@ final class RetryTable {
     return failure == null || failure.retryAtMillis() <= nowMillis;
   }
 
-  /** Milliseconds until the earliest retry; Long.MAX_VALUE if nothing failed. */
+  /** Returns the time until the earliest retry, or {@code Long.MAX_VALUE}. */
   synchronized long millisUntilNext(long nowMillis) {
     long next = Long.MAX_VALUE;
     for (Failure failure : failures.values()) {

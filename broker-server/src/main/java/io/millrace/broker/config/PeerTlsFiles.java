@@ -3,10 +3,10 @@ package io.millrace.broker.config;
 import java.nio.file.Path;
 
 /**
- * What a broker needs for TLS with the others, as PEM files.
+ * The PEM files for TLS between brokers.
  *
- * @param certificate of this broker, then the certificates between it and a trusted one
- * @param key its private key, PKCS #8, not encrypted
- * @param trust certificates of those who sign for the brokers
+ * @param certificate this broker's certificate, followed by any intermediates
+ * @param key its unencrypted PKCS #8 private key
+ * @param trust the trusted CA certificates
  */
 public record PeerTlsFiles(Path certificate, Path key, Path trust) {}

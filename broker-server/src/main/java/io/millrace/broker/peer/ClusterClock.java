@@ -10,38 +10,37 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The time by which a leader dates records and says how old they are: that of this broker's own
- * clock, unless it is more than a minute from the median of the brokers' clocks; then the median.
+ * The clock used for record timestamps and retention. It follows the local clock unless that
+ * differs from the median of all brokers' clocks by more than a minute, in which case it follows
+ * the median.
  *
- * <p>A step forward that no majority contradicts may be wrong, or be right, as after a suspension
- * of the machine. So records are dated by it at once, but it makes nothing older: see {@link
- * #millisForAge}.
+ * <p>A forward jump may be an error or a resume from suspension. It affects timestamps immediately,
+ * but does not make records expire: see {@link #millisForAge}.
  *
- * <p>Threads: any.
+ * <p>Thread-safe.
  */
 public final class ClusterClock {
 
   static final long TOLERANCE_MILLIS = 60_000;
 
-  /** After a power cut all brokers are there again by then, or an operator knows why not. */
+  /** Maximum time that retention waits for another broker's clock after startup. */
   static final long STARTUP_GRACE_MILLIS = 5 * 60_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(ClusterClock.class);
 
-  /** The time went forward by more than the tolerance at once. */
+  /** A forward jump larger than the tolerance. */
   private record Jump(long uptimeMillis, long millis) {}
 
   private final LongSupplier ownClock;
   private final LongSupplier uptime;
-  private final Map<Integer, Long> peerOffsets =
-      new TreeMap<>(); // Guarded by this, as is what follows.
+  private final Map<Integer, Long> peerOffsets = new TreeMap<>(); // Guarded by this.
   private final List<Jump> jumps = new ArrayList<>();
   private final long startMillis;
   private long lastAhead;
   private boolean skewed;
   private boolean awaitsOthers;
 
-  /** By how much the clocks of the others are ahead of the uptime, ascending. */
+  /** The peers' clocks as offsets from the local uptime, in ascending order. */
   private volatile long[] others = {};
 
   public ClusterClock() {
@@ -49,8 +48,10 @@ public final class ClusterClock {
   }
 
   /**
-   * @param ownClock milliseconds since 1970 as the machine has them
-   * @param uptime milliseconds that nobody can set
+   * Creates a clock.
+   *
+   * @param ownClock wall clock, in milliseconds since the epoch
+   * @param uptime monotonic clock, in milliseconds
    */
   public ClusterClock(LongSupplier ownClock, LongSupplier uptime) {
     this.ownClock = ownClock;
@@ -59,12 +60,12 @@ public final class ClusterClock {
     this.lastAhead = ownClock.getAsLong() - startMillis;
   }
 
-  /** There is another broker, which will say what its clock shows. */
+  /** Records that the cluster has other brokers. */
   synchronized void awaitOthers() {
     awaitsOthers = true;
   }
 
-  /** What the clock of another broker shows now; stays, and goes on, until it says more. */
+  /** Records a peer's current time, which is extrapolated until its next report. */
   synchronized void updatePeer(int brokerId, long millis) {
     peerOffsets.put(brokerId, millis - uptime.getAsLong());
     others = peerOffsets.values().stream().mapToLong(Long::longValue).sorted().toArray();
@@ -73,16 +74,16 @@ public final class ClusterClock {
       skewed = skew != 0;
       if (skewed) {
         LOG.warn(
-            "this broker's clock is {} {} those of most brokers, so records are dated by theirs",
+            "The local clock is {} {} the cluster median; using the median for timestamps",
             Duration.ofMillis(Math.abs(skew)),
             skew > 0 ? "ahead of" : "behind");
       } else {
-        LOG.info("this broker's clock agrees with those of most brokers again");
+        LOG.info("The local clock agrees with the cluster median again");
       }
     }
   }
 
-  /** This broker's clock, right or wrong. */
+  /** Returns the uncorrected local time. */
   public long ownMillis() {
     return ownClock.getAsLong();
   }
@@ -92,7 +93,7 @@ public final class ClusterClock {
     return own + correction(own - uptime.getAsLong());
   }
 
-  /** How far this broker's clock is ahead of those of most brokers; 0 = by a minute at most. */
+  /** Returns how far the local clock is ahead of the median, or 0 if within the tolerance. */
   public long skewMillis() {
     return -correction(ownMillis() - uptime.getAsLong());
   }
@@ -102,7 +103,7 @@ public final class ClusterClock {
     if (sorted.length == 0) {
       return 0;
     }
-    // With this broker's own among them; of an even number the earlier one, which deletes less.
+    // The median includes the local clock. Of two middle values, the earlier deletes less data.
     int middle = sorted.length / 2;
     long median = Math.min(ahead, sorted[middle]);
     if (middle > 0) {
@@ -112,9 +113,9 @@ public final class ClusterClock {
   }
 
   /**
-   * The time by which something may be called older than an age. A step forward counts only when
-   * that age has passed since: what was there before it is that old then by any clock. Nothing is
-   * old while a broker that has just started waits for the first word of another one.
+   * Returns the time to use when testing whether data is older than {@code ageMillis}. A forward
+   * jump is ignored until that much time has really passed. Returns 0 while waiting for the first
+   * peer clock after startup.
    */
   public synchronized long millisForAge(long ageMillis) {
     long now = millis();
@@ -126,7 +127,7 @@ public final class ClusterClock {
     lastAhead = now - up;
     if (jump > TOLERANCE_MILLIS) {
       LOG.warn(
-          "the time went forward by {} at once: it makes no record older", Duration.ofMillis(jump));
+          "The clock jumped forward by {}; retention ignores the jump", Duration.ofMillis(jump));
       jumps.add(new Jump(up, jump));
     }
     long unconfirmed =

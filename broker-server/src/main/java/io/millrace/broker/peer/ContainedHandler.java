@@ -6,15 +6,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps what a handler throws away from the connection, which serves all groups: thrown on, it
- * would end the connection when an answer comes, and when the connection is lost it would end the
- * loop that fails the other requests and opens the next connection.
- *
- * <p>One handler throws in ordinary life: the group that asked was stopped, for instance because
- * its topic was deleted, and the executor that should take the answer is shut down. Nobody waits
- * for that answer any more.
- *
- * <p>Errors: anything else that a handler throws is a fault, logged here.
+ * Logs exceptions from a response handler, so that one Raft group cannot break the connection that
+ * all groups share. A rejected execution is expected when the requester has shut down.
  */
 final class ContainedHandler implements PeerNetwork.ResponseHandler {
 
@@ -42,9 +35,12 @@ final class ContainedHandler implements PeerNetwork.ResponseHandler {
     try {
       call.run();
     } catch (RejectedExecutionException stopped) {
-      LOG.debug("broker {}: the asker of a request has stopped: {}", brokerId, stopped.toString());
+      LOG.debug(
+          "Dropping a response from broker {} after the requester stopped: {}",
+          brokerId,
+          stopped.toString());
     } catch (RuntimeException fault) {
-      LOG.error("broker {}: the handler of a request failed", brokerId, fault);
+      LOG.error("Failed to handle a response from broker {}", brokerId, fault);
     }
   }
 }

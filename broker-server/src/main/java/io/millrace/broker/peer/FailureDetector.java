@@ -1,9 +1,7 @@
 package io.millrace.broker.peer;
 
-import io.millrace.protocol.message.PeerPingRequest;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -11,64 +9,57 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Says when another broker seems dead, once per broker instead of once per group. It only hurries
- * elections that Raft still decides, so a wrong guess costs a change of leader at most.
+ * Detects failed brokers by exchanging pings, once per broker instead of once per Raft group. A
+ * suspicion only triggers early elections, so a false one costs at most a leader change.
  *
- * <p>It also has connections opened anew on which nothing gets through any more, although nobody
- * closed them: the kernel repeats what is unacknowledged ever more rarely, so that after a network
- * was away for minutes an old connection comes back minutes late.
+ * <p>A broker that was connected is down when it refuses connections or is silent for {@link
+ * #SILENCE_MILLIS}. After a pause of the local process, the timeouts restart. The detector also
+ * reopens connections that stopped delivering, because TCP's retransmission backoff would delay
+ * recovery from a long outage by minutes.
  *
- * <p>A broker is down when its address refuses a new connection after the old one was lost (its
- * process ended), or when nothing came from it for {@link #SILENCE_MILLIS} (its host or its process
- * hangs). A broker that was never connected is not down: nobody waits for it. After a pause of this
- * very process everybody seems silent; the detector sees the late tick and starts to count anew.
+ * <p>Pings have no responses. Instead, each ping acknowledges the latest ping received from the
+ * peer.
  *
- * <p>Owns: the pings on the control connections. Threads: {@link #heard}, {@link #connected} and
- * {@link #refused} from any thread, never blocking; the listener is called by the event loops, in
- * turn for one broker, and must not block either.
+ * <p>Thread-safe and non-blocking.
  */
 public final class FailureDetector implements AutoCloseable {
 
-  /** Told of each change, once. */
+  /** Receives state changes on an event loop. Must not block. */
   public interface Listener {
     void down(int brokerId, String reason);
 
-    /** It answers, for the first time or again. */
     void up(int brokerId);
   }
 
-  /** Sends a ping; {@link PeerNetwork} but for tests. */
+  /** The network operations that the detector needs. */
   interface Pinger {
     /**
-     * Does nothing if the broker is not connected.
+     * Sends a ping if the broker is connected.
      *
-     * @param seenLife of the newest ping that came from that broker, 0 = none did
+     * @param seenLife process id in the latest ping from that broker, or 0
      */
     void ping(int brokerId, long life, long sentNanos, long seenLife, long seenNanos);
 
-    /** Gives the connections to the broker up, if they seem to be up, and opens new ones. */
+    /** Reopens the connections to a broker. */
     void reconnect(int brokerId);
   }
 
-  /** Each ping wakes a thread on both sides: most of what an idle broker costs. */
+  /** Pings account for most of an idle broker's CPU usage. */
   static final long PING_INTERVAL_MILLIS = 200;
 
   static final long SILENCE_MILLIS = 800;
 
   /**
-   * A broker that answered a ping sent within this time has not yet called this one silent: its own
-   * count began when the ping came. Shorter than {@link #SILENCE_MILLIS}, for clocks that drift,
-   * and longer than two intervals: so old is the last answer before the next one comes.
+   * A peer that acknowledged a ping sent within this time cannot suspect this broker yet. It is
+   * below {@link #SILENCE_MILLIS} to allow for clock drift, and above the two intervals that an
+   * acknowledgement can take.
    */
   static final long CONTACT_MILLIS = 650;
 
-  /**
-   * Connections over which no ping was heard for this time are opened anew. Long against all that a
-   * busy machine does, and short against the pauses of TCP's repetitions after a minute.
-   */
+  /** Connections are reopened when no ping has been acknowledged for this long. */
   static final long STALE_MILLIS = 5000;
 
-  /** A tick that comes this late says more about this process than about the others. */
+  /** A longer gap between ticks means that the local process was paused. */
   static final long OWN_PAUSE_MILLIS = 400;
 
   private static final Logger LOG = LoggerFactory.getLogger(FailureDetector.class);
@@ -80,68 +71,43 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   private static final class Peer {
-    State state = State.NEVER_SEEN; // Guarded by the peer, as is all that is not volatile.
+    State state = State.NEVER_SEEN; // Non-volatile fields are guarded by this object.
     long downNanos;
     long upNanos;
     volatile long heardNanos;
-    long seenLife; // Of its newest ping, 0 = none came; both guarded by the peer.
+    long seenLife; // From the peer's latest ping, or 0.
     long seenNanos;
     boolean answered;
-    long answeredPingNanos; // When the last answered ping was sent; guarded like answered.
-    long provenNanos; // Until then its connections worked, or were new; guarded too.
+    long answeredPingNanos; // Send time of the last acknowledged ping.
+    long provenNanos; // When the connections last worked or were opened.
   }
 
-  /** Tells the pings of this process from those of an earlier one; never 0. */
+  /** A random non-zero id that distinguishes this process from earlier runs. */
   private final long life = 1 + ThreadLocalRandom.current().nextLong(Long.MAX_VALUE);
 
   private final Pinger pinger;
   private final LongSupplier nanoClock;
-  private final Listener listener;
+  private volatile Listener listener; // Null unless the detector is running.
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private long lastTickNanos;
-  private volatile boolean closed;
-  private volatile ScheduledFuture<?> ticks;
 
-  FailureDetector(Pinger pinger, LongSupplier nanoClock, Listener listener) {
+  FailureDetector(Pinger pinger, LongSupplier nanoClock) {
     this.pinger = pinger;
     this.nanoClock = nanoClock;
-    this.listener = listener;
     this.lastTickNanos = nanoClock.getAsLong();
   }
 
-  /** Watches the peers of a network until it is closed. */
-  public static FailureDetector start(PeerNetwork network, Listener listener) {
-    FailureDetector detector =
-        new FailureDetector(new NetworkPinger(network), System::nanoTime, listener);
-    network.watch(detector);
-    // On the thread that writes the pings: a tick costs one wake-up.
-    detector.ticks =
-        network
-            .controlLoop()
-            .scheduleWithFixedDelay(
-                detector::tickContained,
-                PING_INTERVAL_MILLIS,
-                PING_INTERVAL_MILLIS,
-                TimeUnit.MILLISECONDS);
-    return detector;
+  void setListener(Listener listener) {
+    this.listener = listener;
   }
 
-  /** What a tick throws would end the ticks, and nobody would be called dead any more. */
-  private void tickContained() {
-    try {
-      tick();
-    } catch (RuntimeException | Error e) {
-      LOG.error("a tick of the failure detector failed", e);
-    }
-  }
-
-  /** Something came from this broker. */
+  /** Records any message from a broker. */
   void heard(int brokerId) {
     Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer());
     peer.heardNanos = nanoClock.getAsLong();
   }
 
-  /** A ping of this broker came, with the newest one of this broker that it has seen. */
+  /** Handles a ping and the acknowledgement that it carries. */
   void pinged(int brokerId, long itsLife, long sentNanos, long seenLife, long seenNanos) {
     heard(brokerId);
     Peer peer = peers.get(brokerId);
@@ -156,7 +122,7 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  /** The control connection is up, the identity checked. */
+  /** Records a completed handshake on the control connection. */
   void connected(int brokerId) {
     heard(brokerId);
     Peer peer = peers.get(brokerId);
@@ -166,17 +132,17 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  /** The control connection was lost and its address takes no new one. */
+  /** Records that the broker refused a TCP connection. */
   void refused(int brokerId) {
     Peer peer = peers.get(brokerId);
     if (peer != null) {
       synchronized (peer) {
-        become(brokerId, peer, State.DOWN, "its address refuses connections");
+        become(brokerId, peer, State.DOWN, "connection refused");
       }
     }
   }
 
-  /** For how long the broker has been up without a break; -1 = it is not up. Any thread. */
+  /** Returns how long the broker has been up continuously, or -1 if it is not up. */
   public long upMillis(int brokerId) {
     Peer peer = peers.get(brokerId);
     if (peer == null) {
@@ -189,7 +155,7 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  /** True if it was there and seems down now. Any thread. */
+  /** Returns whether a previously connected broker is suspected to be down. */
   public boolean isDown(int brokerId) {
     Peer peer = peers.get(brokerId);
     if (peer == null) {
@@ -200,7 +166,6 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  /** A ping that was sent then was heard. */
   private void answered(int brokerId, long sentNanos) {
     Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer());
     synchronized (peer) {
@@ -208,13 +173,13 @@ public final class FailureDetector implements AutoCloseable {
         peer.answered = true;
         peer.answeredPingNanos = sentNanos;
         if (sentNanos - peer.provenNanos > 0) {
-          peer.provenNanos = sentNanos; // The answer can be to a ping from before they were new.
+          peer.provenNanos = sentNanos; // Never move back before a reconnect.
         }
       }
     }
   }
 
-  /** True if that broker cannot have called this one silent yet, see {@link #CONTACT_MILLIS}. */
+  /** Returns whether the peer cannot be suspecting this broker. See {@link #CONTACT_MILLIS}. */
   boolean hasContact(int brokerId) {
     Peer peer = peers.get(brokerId);
     if (peer == null) {
@@ -228,7 +193,7 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  /** Pings all at once: what this broker says of itself has changed. Any thread, never blocking. */
+  /** Pings all peers immediately. */
   void pingNow() {
     peers.forEach((brokerId, peer) -> ping(brokerId, peer, nanoClock.getAsLong()));
   }
@@ -258,7 +223,7 @@ public final class FailureDetector implements AutoCloseable {
     pinger.ping(brokerId, life, now, seenLife, seenNanos);
   }
 
-  /** True once in each {@link #STALE_MILLIS} in which no ping got through. */
+  /** Returns true once per {@link #STALE_MILLIS} without an acknowledged ping. */
   private boolean isStale(Peer peer, long now, boolean paused) {
     synchronized (peer) {
       if (peer.state == State.NEVER_SEEN || paused) {
@@ -285,7 +250,7 @@ public final class FailureDetector implements AutoCloseable {
       }
       long silence = TimeUnit.NANOSECONDS.toMillis(now - peer.heardNanos);
       if (silence >= SILENCE_MILLIS) {
-        become(brokerId, peer, State.DOWN, "nothing came from it for " + silence + " ms");
+        become(brokerId, peer, State.DOWN, "silent for " + silence + " ms");
       } else {
         become(brokerId, peer, State.UP, "");
       }
@@ -293,50 +258,25 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   private void become(int brokerId, Peer peer, State wanted, String reason) {
-    if (closed || peer.state == wanted) {
+    Listener target = listener;
+    if (target == null || peer.state == wanted) {
       return;
     }
     peer.state = wanted;
     if (wanted == State.DOWN) {
       peer.downNanos = nanoClock.getAsLong();
-      LOG.warn("broker {} seems down: {}", brokerId, reason);
-      listener.down(brokerId, reason);
+      LOG.warn("Broker {} appears to be down: {}", brokerId, reason);
+      target.down(brokerId, reason);
     } else {
       peer.upNanos = nanoClock.getAsLong();
-      LOG.info("broker {} is up", brokerId);
-      listener.up(brokerId);
+      LOG.info("Broker {} is up", brokerId);
+      target.up(brokerId);
     }
   }
 
-  private record NetworkPinger(PeerNetwork network) implements Pinger {
-
-    @Override
-    public void ping(int brokerId, long life, long sentNanos, long seenLife, long seenNanos) {
-      network.ping(
-          brokerId,
-          PeerPingRequest.newBuilder()
-              .setProcessEpoch(life)
-              .setSentNanos(sentNanos)
-              .setSeenProcessEpoch(seenLife)
-              .setSeenNanos(seenNanos)
-              .setDiskLow(network.disks().ownIsLow())
-              .setClockMillis(network.clock().ownMillis())
-              .setDiskHangs(network.disks().ownHangs())
-              .build());
-    }
-
-    @Override
-    public void reconnect(int brokerId) {
-      network.reconnect(brokerId);
-    }
-  }
-
+  /** Stops reporting changes. */
   @Override
   public void close() {
-    closed = true;
-    ScheduledFuture<?> running = ticks;
-    if (running != null) {
-      running.cancel(false);
-    }
+    listener = null;
   }
 }

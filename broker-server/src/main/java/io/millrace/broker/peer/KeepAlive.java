@@ -1,25 +1,27 @@
 package io.millrace.broker.peer;
 
+import io.millrace.protocol.message.RaftHeader;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Notices a data connection that is dead although nobody closed it, and has it opened anew. A
- * firewall forgets a connection that was idle for minutes; entries would be repeated into it until
- * TCP gives up, a quarter of an hour later, while the pings on the control connection get through.
+ * Reopens a data connection that has silently died, for example because a firewall dropped its
+ * state. TCP would take about 15 minutes to notice, while pings on the control connection still
+ * succeed.
  *
- * <p>Each tick asks for something that the other side answers at once, whatever its disk does. Any
- * response shows that the connection works, and the ticks keep it from being idle.
- *
- * <p>Threads: the event loop of the connection.
+ * <p>Each tick sends a probe that the peer responds to without touching its disk. Runs on the
+ * connection's event loop.
  */
 final class KeepAlive {
 
   static final long TICK_MILLIS = 2000;
 
-  /** More than one: after a pause of this process the responses have not been read yet. */
+  /** The header of an empty heartbeat batch, which serves as the probe. */
+  static final RaftHeader PROBE = RaftHeader.newBuilder().setType(4).build();
+
+  /** More than one tick, because responses may still be unread after a local pause. */
   static final int SILENT_TICKS = 3;
 
   private static final Logger LOG = LoggerFactory.getLogger(KeepAlive.class);
@@ -33,7 +35,9 @@ final class KeepAlive {
   private int silentTicks;
 
   /**
-   * @param responses that came from the broker on this connection
+   * Creates a monitor.
+   *
+   * @param responses counts the responses received on the connection
    */
   KeepAlive(
       int brokerId, BooleanSupplier ready, LongSupplier responses, Runnable ask, Runnable reopen) {
@@ -44,16 +48,7 @@ final class KeepAlive {
     this.reopen = reopen;
   }
 
-  /** What a tick throws would end the ticks; memory for the question can be missing. */
   void tick() {
-    try {
-      look();
-    } catch (RuntimeException | Error e) {
-      LOG.error("a look at the data connection to broker {} failed", brokerId, e);
-    }
-  }
-
-  private void look() {
     long now = responses.getAsLong();
     if (now != seenResponses || !ready.getAsBoolean()) {
       seenResponses = now;
@@ -61,7 +56,7 @@ final class KeepAlive {
     }
     if (silentTicks == SILENT_TICKS) {
       silentTicks = 0;
-      LOG.warn("nothing comes back from broker {}: its data connection is opened anew", brokerId);
+      LOG.warn("No response from broker {}; reopening the data connection", brokerId);
       reopen.run();
     } else if (ready.getAsBoolean()) {
       ask.run();

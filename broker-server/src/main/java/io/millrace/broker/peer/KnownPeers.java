@@ -1,77 +1,128 @@
 package io.millrace.broker.peer;
 
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
+import io.millrace.protocol.message.PeerHelloRequest;
 import java.io.IOException;
-import java.util.Collection;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Which data directory each broker of the cluster has, as the metadata group committed it; kept in
- * a file, because a broker must know it before it has heard a metadata leader again.
+ * Remembers which data directory (incarnation) each broker is registered with, so that connections
+ * from any other directory can be rejected. A wiped broker has forgotten its votes and log entries.
+ * If it took part as its former self, it could elect a leader that lacks acknowledged records.
  *
- * <p>Why: a broker whose directory was wiped has forgotten its votes and its entries. Were it
- * talked to under its old id, it could elect a leader without acknowledged records. It has another
- * incarnation now, so neither side accepts the connection.
+ * <p>Each registration is stored with a metadata index at which it was valid, and the higher index
+ * wins. An old checkpoint or a log replay therefore cannot undo a disk replacement. A replacement
+ * also presents its index in the handshake, so that a broker that missed the change can still
+ * follow it as a leader. See decision 2 in docs/decisions.
  *
- * <p>Threads: any. Durability: {@link #learn} returns after the file is replaced and fsynced.
+ * <p>Registrations are persisted, because they are needed before a metadata leader is elected.
+ * Thread-safe.
  */
 public final class KnownPeers implements PeerNetwork.PeerCheck {
 
   public static final String FILE = "peers";
   private static final int FORMAT = 1;
+  private static final String INDEX_SUFFIX = ".index";
   private static final Logger LOG = LoggerFactory.getLogger(KnownPeers.class);
 
-  private final MirroredProperties file;
-  private final Map<String, String> incarnations = new TreeMap<>();
+  private record Registration(String incarnation, long metadataIndex) {}
 
-  private KnownPeers(MirroredProperties file) {
-    this.file = file;
+  private final DataDirectory directory;
+  private final MirroredProperties file;
+  private final Map<Integer, Registration> registrations = new ConcurrentHashMap<>();
+  private Map<Integer, Registration> stored; // Guarded by this.
+
+  private KnownPeers(Disk disk, DataDirectory directory) throws IOException {
+    this.directory = directory;
+    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
+    Map<String, String> values = file.exists() ? directory.read(file) : Map.of();
+    for (var entry : values.entrySet()) {
+      if (!entry.getKey().endsWith(INDEX_SUFFIX)) {
+        // Older versions stored no index.
+        long index = Long.parseLong(values.getOrDefault(entry.getKey() + INDEX_SUFFIX, "0"));
+        update(Integer.parseInt(entry.getKey()), entry.getValue(), index);
+      }
+    }
+    stored = Map.copyOf(registrations);
   }
 
   public static KnownPeers open(Disk disk, DataDirectory directory) throws IOException {
-    KnownPeers peers =
-        new KnownPeers(new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT));
-    if (peers.file.exists()) {
-      peers.incarnations.putAll(directory.read(peers.file));
-    }
-    return peers;
+    return new KnownPeers(disk, directory);
   }
 
   @Override
-  public synchronized String refusal(int brokerId, String incarnation) {
-    String known = incarnations.get(Integer.toString(brokerId));
-    if (known == null || known.equals(incarnation)) {
+  public String refusal(int brokerId, String incarnation) {
+    Registration known = registrations.get(brokerId);
+    if (known == null || known.incarnation().equals(incarnation)) {
       return null;
     }
-    return "broker "
-        + brokerId
-        + " has data directory "
-        + incarnation
-        + ", the cluster knows it with "
-        + known
-        + ": its directory was lost or changed. Restore it, or give the broker another id";
+    return ("broker %s has data directory %s, but is registered with %s; restore that directory,"
+            + " or format an empty one with `broker format --join`")
+        .formatted(brokerId, incarnation, known.incarnation());
   }
 
-  /** Takes the committed registry; writes only news. */
-  public synchronized void learn(Collection<BrokerEntry> registered) {
-    boolean news = false;
-    for (BrokerEntry broker : registered) {
-      String incarnation = broker.incarnation().toString();
-      news |= !incarnation.equals(incarnations.put(Integer.toString(broker.id()), incarnation));
+  /**
+   * Returns the metadata index that this broker presents in handshakes, or 0 if it is unregistered.
+   *
+   * <p>A directory formatted as an initial voter always presents 0. It would reuse the Raft
+   * identity of its predecessor, so it must never replace one.
+   */
+  public long registrationIndex() {
+    LocalBroker self = directory.identity();
+    Registration own = registrations.get(self.id());
+    boolean registered = own != null && own.incarnation().equals(self.incarnation().toString());
+    return registered && directory.joins() ? own.metadataIndex() : 0;
+  }
+
+  /** Applies the registration that an authenticated peer presents. Does not block. */
+  public void learn(PeerHelloRequest hello) {
+    if (hello.getRegistrationIndex() > 0) {
+      update(hello.getBrokerId(), hello.getIncarnation(), hello.getRegistrationIndex());
     }
-    if (news) {
-      try {
-        file.write(incarnations);
-      } catch (IOException e) {
-        // Still known in memory; the next news writes all of it again.
-        LOG.error("the list of known brokers cannot be stored", e);
-      }
+  }
+
+  /** Applies the incarnations in a committed metadata state, and fsyncs any change. */
+  public synchronized void learn(Map<Integer, UUID> incarnations, long metadataIndex) {
+    incarnations.forEach((id, incarnation) -> update(id, incarnation.toString(), metadataIndex));
+    Map<Integer, Registration> current = Map.copyOf(registrations);
+    if (current.entrySet().stream().allMatch(e -> isStored(e.getKey(), e.getValue()))) {
+      return;
     }
+    Map<String, String> values = new TreeMap<>();
+    for (var entry : current.entrySet()) {
+      values.put(entry.getKey().toString(), entry.getValue().incarnation());
+      values.put(entry.getKey() + INDEX_SUFFIX, Long.toString(entry.getValue().metadataIndex()));
+    }
+    try {
+      file.write(values);
+      stored = current;
+    } catch (IOException e) {
+      LOG.error("Failed to store the known peers; retrying at the next metadata change", e);
+    }
+  }
+
+  /**
+   * Any index of an incarnation is higher than those of its predecessors, so one write suffices.
+   */
+  private boolean isStored(int brokerId, Registration registration) {
+    Registration old = stored.get(brokerId);
+    return old != null
+        && old.incarnation().equals(registration.incarnation())
+        && (old.metadataIndex() > 0 || registration.metadataIndex() == 0);
+  }
+
+  private void update(int brokerId, String incarnation, long metadataIndex) {
+    registrations.merge(
+        brokerId,
+        new Registration(incarnation, metadataIndex),
+        (known, offered) -> metadataIndex > known.metadataIndex() ? offered : known);
   }
 }

@@ -10,33 +10,26 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
 /**
- * Faults between this broker and its peers that somebody commands, to test or to learn: messages in
- * one direction or both are swallowed, late, or lost by chance. Connections stay open, as in a
- * network that swallows packets; nothing here closes one.
+ * Injected network faults between this broker and its peers: dropped, delayed or randomly lost
+ * messages. Connections stay open, as in a real network partition. Faults are not persisted.
  *
- * <p>Owns: the faults in force, in memory only, so a restart ends them. {@link PeerFaultHandler}
- * carries them out on what arrives and on what is late, the senders on what is lost before it
- * leaves.
- *
- * <p>Threads: any. A reader sees the faults of before a change or those after it, whole.
+ * <p>Senders drop outbound messages, and {@link PeerFaultHandler} applies all other faults.
+ * Thread-safe.
  */
 public final class NetworkFaults {
 
-  /**
-   * Longest latency, and longest jitter. Both together stay below the 30 s after which a server
-   * takes a response for stalled and closes the connection, which would be another fault.
-   */
+  /** Maximum latency and maximum jitter. Their sum stays below the server's 30 s write timeout. */
   public static final int MAX_DELAY_MILLIS = 10_000;
 
   private static final double MAX_PERCENT = 100;
 
   /**
-   * What happens to messages in one direction.
+   * The faults in one direction.
    *
-   * @param dropped every message is swallowed
-   * @param latencyMillis each message is late by this much
-   * @param jitterMillis ... and by up to so much more, at random; the order stays
-   * @param lossPercent of the messages are swallowed, at random
+   * @param dropped whether all messages are dropped
+   * @param latencyMillis fixed delay
+   * @param jitterMillis maximum additional random delay; message order is preserved
+   * @param lossPercent percentage of messages dropped at random
    */
   public record Flow(boolean dropped, int latencyMillis, int jitterMillis, double lossPercent) {
 
@@ -46,7 +39,7 @@ public final class NetworkFaults {
     public Flow {
       delay("latency", latencyMillis);
       delay("jitter", jitterMillis);
-      // Written so that NaN is refused.
+      // The negation also rejects NaN.
       if (!(lossPercent >= 0 && lossPercent <= MAX_PERCENT)) {
         throw new IllegalArgumentException("loss of " + lossPercent + " % is not in 0 to 100 %");
       }
@@ -65,19 +58,14 @@ public final class NetworkFaults {
         return "dropped";
       }
       if (equals(HEALTHY)) {
-        return "sound";
+        return "healthy";
       }
       return String.format(
           Locale.ROOT, "%d ms + 0..%d ms, %s %% lost", latencyMillis, jitterMillis, lossPercent);
     }
   }
 
-  /**
-   * Both directions between this broker and one peer.
-   *
-   * @param to from this broker to the peer
-   * @param from from the peer to this broker
-   */
+  /** The faults on messages to and from one peer. */
   public record Link(Flow to, Flow from) {
 
     public static final Link BLOCKED = new Link(Flow.BLOCKED, Flow.BLOCKED);
@@ -95,23 +83,18 @@ public final class NetworkFaults {
     this(() -> ThreadLocalRandom.current().nextDouble());
   }
 
-  /**
-   * @param random values from 0 to below 1
-   */
   NetworkFaults(DoubleSupplier random) {
     this.random = random;
   }
 
-  /**
-   * Puts these faults in the place of all that were in force; a peer that is not named has none.
-   */
+  /** Replaces all faults with the given ones, keyed by broker id. */
   public synchronized void replace(Map<Integer, Link> faults) {
     TreeMap<Integer, Link> kept = new TreeMap<>(faults);
     kept.values().removeIf(Link::isHealthy);
     links = Collections.unmodifiableMap(kept);
   }
 
-  /** Adds to the faults in force, or changes those of this peer. */
+  /** Replaces the faults of one peer. */
   public synchronized void set(int brokerId, Link link) {
     Map<Integer, Link> changed = new TreeMap<>(links);
     changed.put(brokerId, link);
@@ -123,33 +106,32 @@ public final class NetworkFaults {
     set(brokerId, Link.BLOCKED);
   }
 
-  /** Drops every message to and from every peer, also those that come later; for a broker's end. */
+  /** Drops every message to and from all current and future peers, to simulate a crash. */
   public void isolateFromAll() {
     isolatedFromAll = true;
   }
 
-  /** Removes all faults. What is late then still arrives late, so that the order stays. */
+  /** Removes all faults. Messages that are already delayed keep their delay. */
   public synchronized void heal() {
     isolatedFromAll = false;
     links = Map.of();
   }
 
-  /** The faults in force by peer, without those of {@link #isolateFromAll}. */
+  /** Returns the faults by peer, ignoring {@link #isolateFromAll}. */
   public Map<Integer, Link> active() {
     return links;
   }
 
-  /** False: no peer has a fault. */
   boolean isActive() {
     return isolatedFromAll || !links.isEmpty();
   }
 
-  /** Decides whether a message to the peer, about to be sent, is swallowed. */
+  /** Decides whether to drop an outbound message. */
   public boolean dropsTo(int brokerId) {
     return isActive() && drops(to(brokerId));
   }
 
-  /** Decides whether a message from the peer, just arrived, is swallowed. */
+  /** Decides whether to drop an inbound message. */
   public boolean dropsFrom(int brokerId) {
     return isActive() && drops(from(brokerId));
   }
@@ -186,7 +168,6 @@ public final class NetworkFaults {
             + (long) (random.getAsDouble() * TimeUnit.MILLISECONDS.toNanos(flow.jitterMillis()));
   }
 
-  /** One line, for logs. */
   @Override
   public String toString() {
     StringJoiner all = new StringJoiner("; ").setEmptyValue("none");

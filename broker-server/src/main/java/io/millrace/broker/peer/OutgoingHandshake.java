@@ -20,16 +20,14 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
- * What the broker that opens a connection says and checks before it sends anything else: it
- * introduces itself, proves that it knows the cluster's secret, and lets the other side prove the
- * same.
+ * The initiator's side of the peer handshake: PEER_HELLO exchanges identities and nonces, and
+ * PEER_PROOF exchanges proofs of the cluster secret.
  *
- * <p>Owns: the nonce of one connection. Threads: the event loop of the connection. Errors: each
- * step returns why the other side is not the broker that was meant, or null.
+ * <p>Runs on the connection's event loop. Each check returns an error message, or null on success.
  */
-public final class OutgoingHandshake {
+final class OutgoingHandshake {
 
-  /** Sends one request of the handshake on the connection. */
+  /** Sends a handshake request. */
   interface Asker {
     void ask(ApiKind kind, Message request, PeerNetwork.ResponseHandler handler);
   }
@@ -42,7 +40,7 @@ public final class OutgoingHandshake {
   private final PeerHelloRequest hello;
   private PeerTranscript transcript;
 
-  public OutgoingHandshake(
+  OutgoingHandshake(
       PeerNetwork.LocalIdentity identity,
       int brokerId,
       PeerChannel channel,
@@ -64,14 +62,15 @@ public final class OutgoingHandshake {
             .setMaxVersion(PROTOCOL_VERSION)
             .setNonce(ByteString.copyFrom(ClusterSecret.nonce()))
             .setJoins(identity.joins().getAsBoolean())
+            .setRegistrationIndex(identity.registrationIndex().getAsLong())
             .build();
   }
 
   /**
-   * Goes through all steps.
+   * Starts the handshake.
    *
-   * @param tlsOrNull checked first: the certificate must name the broker
-   * @param ended told once why the other side is not the one, or null when it is
+   * @param tlsOrNull if present, its certificate must identify the peer
+   * @param ended called once with an error message, or with null on success
    */
   void begin(SslHandler tlsOrNull, Asker asker, Consumer<String> ended) {
     if (tlsOrNull == null) {
@@ -94,9 +93,8 @@ public final class OutgoingHandshake {
   private String tlsRefusal(SslHandler tls, Throwable failureOrNull) {
     return failureOrNull == null
         ? PeerTls.checkName(PeerTls.peerNames(tls), brokerId)
-        : "no TLS handshake ("
-            + PeerTls.rootCause(failureOrNull)
-            + "); check the keys peer.tls.* at both brokers";
+        : "TLS handshake failed (%s); check peer.tls.* on both brokers"
+            .formatted(PeerTls.rootCause(failureOrNull));
   }
 
   private void exchange(Asker asker, Consumer<String> ended) {
@@ -130,7 +128,7 @@ public final class OutgoingHandshake {
         try {
           refusal = check.apply(frame);
         } catch (MalformedFrameException e) {
-          refusal = "its answer in the handshake cannot be read: " + e.getMessage();
+          refusal = "malformed handshake response: " + e.getMessage();
         } finally {
           frame.release();
         }
@@ -144,37 +142,34 @@ public final class OutgoingHandshake {
     };
   }
 
-  public PeerHelloRequest hello() {
+  PeerHelloRequest hello() {
     return hello;
   }
 
-  /** Takes the answer to the hello. */
-  public String challenged(PeerHelloResponse answer) {
+  /** Checks the response to PEER_HELLO. */
+  String challenged(PeerHelloResponse answer) {
     if (answer.getContext().hasError()) {
       return error(answer.getContext());
     }
     if (answer.getBrokerId() != brokerId) {
-      return "broker "
-          + answer.getBrokerId()
-          + " answers at the address of broker "
-          + brokerId
-          + "; correct cluster.brokers";
+      return "found broker %s at the address of broker %s; correct cluster.brokers"
+          .formatted(answer.getBrokerId(), brokerId);
     }
     if (answer.getNonce().size() != ClusterSecret.BYTES) {
       return "its nonce has " + answer.getNonce().size() + " bytes, not " + ClusterSecret.BYTES;
     }
     transcript = new PeerTranscript(hello, brokerId, answer);
-    return check.refusal(brokerId, answer.getIncarnation());
+    return null;
   }
 
-  public PeerProofRequest proof() {
+  PeerProofRequest proof() {
     return PeerProofRequest.newBuilder()
         .setProof(ByteString.copyFrom(transcript.initiatorProof(secret)))
         .build();
   }
 
-  /** Takes the answer to the proof. */
-  public String proven(PeerProofResponse answer) {
+  /** Checks the response to PEER_PROOF. */
+  String proven(PeerProofResponse answer) {
     if (answer.getContext().hasError()) {
       return error(answer.getContext());
     }
@@ -182,7 +177,9 @@ public final class OutgoingHandshake {
       return "it does not know the secret of this cluster; give all brokers the same"
           + " cluster.secret.file";
     }
-    return null;
+    // Checked last. If the local knowledge is stale, the peer has now learned this broker's address
+    // and will connect with its newer registration.
+    return check.refusal(brokerId, transcript.response().getIncarnation());
   }
 
   private static String error(ResponseContext context) {

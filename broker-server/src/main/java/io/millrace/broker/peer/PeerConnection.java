@@ -1,6 +1,8 @@
 package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Backoff;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.security.PeerCredentials;
 import io.millrace.broker.security.PeerTls;
 import io.millrace.protocol.frame.ApiKind;
@@ -23,23 +25,25 @@ import io.netty.channel.socket.nio.NioSocketChannel;
 import io.netty.handler.flush.FlushConsolidationHandler;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.util.HashedWheelTimer;
+import io.netty.util.ReferenceCountUtil;
 import io.netty.util.Timeout;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntConsumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One outgoing connection to one peer, kept open for as long as this broker runs.
+ * An outbound connection to one peer that reconnects until it is closed.
  *
- * <p>Owns: the channel and the requests in flight on it. Buffers: {@link #send} consumes its
- * payload whatever happens; a response frame belongs to the request's handler.
- *
- * <p>Threads: state changes on its event loop; {@link #send} from any thread, never blocking.
+ * <p>State changes happen on its event loop. {@link #send} is thread-safe, never blocks and always
+ * releases its payload.
  */
 final class PeerConnection {
 
@@ -51,19 +55,22 @@ final class PeerConnection {
   private static final int FIRST_PAUSE_MILLIS = 20;
   private static final int MAX_PAUSE_MILLIS = 500;
 
-  /** Requests are small or bounded by the replicators' window; this only stops a runaway. */
+  /** The first TLS handshake of a JVM can take seconds, and the peer logs an aborted one. */
+  private static final int TLS_TIMEOUT_MILLIS = 10_000;
+
+  /** A safety limit. The replication windows normally keep the number far lower. */
   private static final int MAX_IN_FLIGHT = 65_536;
 
-  /** What the owner wants to know; called on the event loop, must not block. */
-  interface Events {
-    void ready();
-
-    /** Nobody listens at the address: the other process is not there. */
-    void refused();
-
-    /** A response came. */
-    void heard();
-  }
+  /** The dependencies shared by all connections of a broker. */
+  record Context(
+      PeerNetwork.LocalIdentity identity,
+      PeerNetwork.AddressBook addresses,
+      PeerNetwork.PeerCheck check,
+      PeerCredentials credentials,
+      HashedWheelTimer timer,
+      NetworkFaults faults,
+      int maxFrameBytes,
+      FailureDetector detector) {}
 
   private enum State {
     DISCONNECTED,
@@ -73,25 +80,20 @@ final class PeerConnection {
     CLOSED
   }
 
-  private final PeerNetwork.LocalIdentity identity;
+  private final Context shared;
   private final int brokerId;
   private final PeerChannel kindOfChannel;
-  private final PeerNetwork.AddressBook addresses;
-  private final PeerNetwork.PeerCheck check;
-  private final PeerCredentials credentials;
   private final EventLoop eventLoop;
-  private final HashedWheelTimer timer;
-  private final NetworkFaults faults;
-  private final int maxFrameBytes;
-  private final Events events;
+  private final IntConsumer onReady;
   private final AtomicInteger correlations = new AtomicInteger();
   private final Map<Integer, InFlight> inFlight = new ConcurrentHashMap<>();
   private volatile State state = State.DISCONNECTED;
   private volatile Channel channel;
-  private int pauseMillis = FIRST_PAUSE_MILLIS;
-  private long responses; // Used on the event loop.
+  private final Backoff backoff = new Backoff(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
+  private int failedAttempts;
+  private long responses; // Event loop only.
   private volatile String lastFailure = "";
-  private String loggedFailure = "";
+  private final Set<String> loggedFailures = new HashSet<>();
 
   private static final class InFlight {
     final PeerNetwork.ResponseHandler handler;
@@ -103,53 +105,43 @@ final class PeerConnection {
   }
 
   PeerConnection(
-      PeerNetwork.LocalIdentity identity,
+      Context shared,
       int brokerId,
       PeerChannel kindOfChannel,
-      PeerNetwork.AddressBook addresses,
-      PeerNetwork.PeerCheck check,
-      PeerCredentials credentials,
       EventLoop eventLoop,
-      HashedWheelTimer timer,
-      NetworkFaults faults,
-      int maxFrameBytes,
-      Events events) {
-    this.identity = identity;
+      IntConsumer onReady) {
+    this.shared = shared;
     this.brokerId = brokerId;
     this.kindOfChannel = kindOfChannel;
-    this.addresses = addresses;
-    this.check = check;
-    this.credentials = credentials;
     this.eventLoop = eventLoop;
-    this.timer = timer;
-    this.faults = faults;
-    this.maxFrameBytes = maxFrameBytes;
-    this.events = events;
+    this.onReady = onReady;
   }
 
   void start() {
     eventLoop.execute(this::connect);
+    if (kindOfChannel == PeerChannel.PEER_DATA) {
+      Runnable probe = () -> tell(ApiKind.RAFT, KeepAlive.PROBE);
+      var keepAlive = new KeepAlive(brokerId, this::isReady, () -> responses, probe, this::reopen);
+      eventLoop.scheduleWithFixedDelay(
+          keepAlive::tick, KeepAlive.TICK_MILLIS, KeepAlive.TICK_MILLIS, TimeUnit.MILLISECONDS);
+    }
   }
 
   boolean isReady() {
     return state == State.READY;
   }
 
-  /** That came from the broker so far; on the event loop. */
-  long responses() {
-    return responses;
-  }
-
-  /** Forgets the pause after failed attempts, for instance because the address changed. */
+  /** Resets the backoff and connects immediately if disconnected. */
   void reconnectNow() {
     eventLoop.execute(
         () -> {
-          pauseMillis = FIRST_PAUSE_MILLIS;
+          backoff.reset();
+          failedAttempts = 0;
           connect();
         });
   }
 
-  /** Gives a connection up that is no use; what is in flight on it fails. */
+  /** Closes the channel, which fails in-flight requests and triggers a reconnect. */
   void reopen() {
     Channel useless = channel;
     if (state == State.READY && useless != null) {
@@ -160,19 +152,19 @@ final class PeerConnection {
   void close() {
     eventLoop.execute(
         () -> {
-          transitionTo(State.CLOSED, "broker stops");
+          transitionTo(State.CLOSED, "shutdown");
           Channel open = channel;
           if (open != null) {
             open.close();
           }
-          failAll("the broker stops");
+          failAll("the broker is shutting down");
         });
   }
 
-  /** Sends something if the connection is up, and waits for no answer; it may never arrive. */
+  /** Sends a best-effort message and ignores any response. */
   void tell(ApiKind kind, Message header) {
     Channel target = channel;
-    if (state == State.READY && target != null && !faults.dropsTo(brokerId)) {
+    if (state == State.READY && target != null && !shared.faults().dropsTo(brokerId)) {
       target.writeAndFlush(
           Frames.encode(target.alloc(), kind, false, correlations.incrementAndGet(), header, null),
           target.voidPromise());
@@ -188,13 +180,13 @@ final class PeerConnection {
       throws PeerRequestException {
     Channel target = channel;
     if (state != State.READY || target == null) {
-      release(payload);
+      ReferenceCountUtil.release(payload);
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
     if (inFlight.size() >= MAX_IN_FLIGHT) {
-      release(payload);
+      ReferenceCountUtil.release(payload);
       throw PeerRequestException.notSent(
-          inFlight.size() + " requests to broker " + brokerId + " are unanswered already");
+          inFlight.size() + " requests to broker " + brokerId + " are already in flight");
     }
     write(target, kind, header, payload, timeoutNanos, new ContainedHandler(brokerId, handler));
   }
@@ -210,45 +202,31 @@ final class PeerConnection {
     InFlight request = new InFlight(handler);
     inFlight.put(correlation, request);
     request.timeout =
-        timer.newTimeout(
-            t -> fail(correlation, PeerRequestException.timedOut(timeoutText(kind, timeoutNanos))),
-            timeoutNanos,
-            TimeUnit.NANOSECONDS);
-    if (faults.dropsTo(brokerId)) {
-      release(payload);
+        shared
+            .timer()
+            .newTimeout(
+                t ->
+                    fail(
+                        correlation,
+                        PeerRequestException.timedOut(timeoutText(kind, timeoutNanos))),
+                timeoutNanos,
+                TimeUnit.NANOSECONDS);
+    if (shared.faults().dropsTo(brokerId)) {
+      ReferenceCountUtil.release(payload);
       return;
     }
-    ByteBuf frame;
-    try {
-      frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
-    } catch (RuntimeException | Error e) { // Direct memory can be used up.
-      fail(correlation, PeerRequestException.lost("no request to broker " + brokerId + ": " + e));
-      return;
-    }
-    target
-        .writeAndFlush(frame)
-        .addListener(
-            written -> {
-              if (!written.isSuccess()) {
-                fail(
-                    correlation,
-                    PeerRequestException.lost(
-                        "write to broker " + brokerId + " failed: " + written.cause()));
-              }
-            });
-    // The channel can have died between the check of the state and the entry into the map.
+    ByteBuf frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
+    // A failed write closes the channel, which fails all in-flight requests.
+    target.writeAndFlush(frame, target.voidPromise());
+    // The channel may have closed before the request was registered.
     if (!target.isActive()) {
       fail(correlation, PeerRequestException.lost("connection to broker " + brokerId + " closed"));
     }
   }
 
   private String timeoutText(ApiKind kind, long timeoutNanos) {
-    return kind
-        + " to broker "
-        + brokerId
-        + " unanswered after "
-        + TimeUnit.NANOSECONDS.toMillis(timeoutNanos)
-        + " ms";
+    long millis = TimeUnit.NANOSECONDS.toMillis(timeoutNanos);
+    return kind + " request to broker " + brokerId + " timed out after " + millis + " ms";
   }
 
   private void fail(int correlation, PeerRequestException failure) {
@@ -272,24 +250,15 @@ final class PeerConnection {
     }
   }
 
-  private static void release(ByteBuf payload) {
-    if (payload != null) {
-      payload.release();
-    }
-  }
-
-  // ------------------------------------------------------------------ connecting, on the event
-  // loop
-
   private void connect() {
     if (state != State.DISCONNECTED) {
       return;
     }
-    if (credentials.secret() == null) {
-      retryLater("this broker has no secret of a cluster; set cluster.secret.file");
+    if (shared.credentials().secret() == null) {
+      retryLater("this broker has no cluster secret; set cluster.secret.file");
       return;
     }
-    InetSocketAddress address = addresses.addressOf(brokerId);
+    InetSocketAddress address = shared.addresses().addressOf(brokerId, failedAttempts);
     if (address == null) {
       retryLater("its address is not known yet");
       return;
@@ -310,9 +279,10 @@ final class PeerConnection {
             (ChannelFuture connected) -> {
               if (!connected.isSuccess()) {
                 transitionTo(State.DISCONNECTED, "connect failed");
-                if (isRefusal(connected.cause())) {
-                  events.refused();
+                if (kindOfChannel == PeerChannel.PEER_CONTROL && isRefusal(connected.cause())) {
+                  shared.detector().refused(brokerId);
                 }
+                failedAttempts++;
                 retryLater(String.valueOf(connected.cause().getMessage()));
               } else if (state == State.CLOSED) {
                 connected.channel().close();
@@ -322,7 +292,9 @@ final class PeerConnection {
             });
   }
 
-  /** A connect that times out is a ConnectException as well, and says less. */
+  /**
+   * Netty reports a timeout as a ConnectException too, but it does not prove that the peer is down.
+   */
   private static boolean isRefusal(Throwable cause) {
     return cause instanceof ConnectException && !(cause instanceof ConnectTimeoutException);
   }
@@ -331,7 +303,12 @@ final class PeerConnection {
     channel = opened;
     transitionTo(State.HANDSHAKING, opened.remoteAddress().toString());
     long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(HANDSHAKE_TIMEOUT_MILLIS);
-    new OutgoingHandshake(identity, brokerId, kindOfChannel, credentials.secret(), check)
+    new OutgoingHandshake(
+            shared.identity(),
+            brokerId,
+            kindOfChannel,
+            shared.credentials().secret(),
+            shared.check())
         .begin(
             opened.pipeline().get(SslHandler.class),
             (kind, request, handler) -> write(opened, kind, request, null, timeoutNanos, handler),
@@ -339,17 +316,13 @@ final class PeerConnection {
               if (refusal == null) {
                 ready(opened);
               } else {
-                refuse(opened, refusal);
+                noteFailure(refusal);
+                opened.close();
               }
             });
   }
 
-  private void refuse(Channel opened, String why) {
-    noteFailure(why);
-    opened.close();
-  }
-
-  /** The first reason is the cause; what follows from it is not told. */
+  /** Keeps only the first failure of an attempt, which is the root cause. */
   private void noteFailure(String why) {
     if (lastFailure.isEmpty()) {
       lastFailure = why;
@@ -357,14 +330,15 @@ final class PeerConnection {
   }
 
   private void ready(Channel opened) {
-    pauseMillis = FIRST_PAUSE_MILLIS;
+    backoff.reset();
     lastFailure = "";
-    loggedFailure = "";
+    loggedFailures.clear();
     transitionTo(State.READY, "handshake done");
     if (kindOfChannel == PeerChannel.PEER_CONTROL) {
-      LOG.info("connected to broker {} at {}", brokerId, opened.remoteAddress());
+      LOG.info("Connected to broker {} at {}", brokerId, opened.remoteAddress());
+      shared.detector().connected(brokerId);
     }
-    events.ready();
+    onReady.accept(brokerId);
   }
 
   private void disconnected(Channel gone) {
@@ -375,23 +349,23 @@ final class PeerConnection {
     failAll("connection to broker " + brokerId + " was lost");
     if (state != State.CLOSED) {
       boolean wasReady = state == State.READY;
-      if (wasReady && kindOfChannel == PeerChannel.PEER_CONTROL) {
-        LOG.warn("lost the connection to broker {}", brokerId);
+      if (!wasReady) {
+        failedAttempts++;
+      } else if (kindOfChannel == PeerChannel.PEER_CONTROL) {
+        LOG.warn("Lost the connection to broker {}", brokerId);
       }
       transitionTo(State.DISCONNECTED, "connection lost");
       retryLater(wasReady ? "connection lost" : lastFailure);
     }
   }
 
-  private void retryLater(String why) {
-    // Not the first attempts: brokers that start together refuse each other for a moment.
-    if (pauseMillis == MAX_PAUSE_MILLIS && !why.isEmpty() && !why.equals(loggedFailure)) {
-      loggedFailure = why;
-      LOG.info("broker {} ({}) is not reachable: {}", brokerId, kindOfChannel, why);
+  private void retryLater(String reason) {
+    long delay = backoff.nextMillis();
+    // Early failures are normal when brokers start together.
+    if (delay == MAX_PAUSE_MILLIS && !reason.isEmpty() && loggedFailures.add(reason)) {
+      LOG.info("Broker {} ({}) is not reachable: {}", brokerId, kindOfChannel, reason);
     }
-    int pause = pauseMillis;
-    pauseMillis = Math.min(MAX_PAUSE_MILLIS, pauseMillis * 2);
-    eventLoop.schedule(this::connect, pause, TimeUnit.MILLISECONDS);
+    eventLoop.schedule(this::connect, delay, TimeUnit.MILLISECONDS);
   }
 
   private void transitionTo(State next, String why) {
@@ -399,7 +373,8 @@ final class PeerConnection {
       return;
     }
     if (LOG.isDebugEnabled()) {
-      LOG.debug("broker {} {}: {} -> {} ({})", brokerId, kindOfChannel, state, next, why);
+      LOG.debug(
+          "Connection to broker {} ({}): {} -> {} ({})", brokerId, kindOfChannel, state, next, why);
     }
     state = next;
   }
@@ -407,17 +382,18 @@ final class PeerConnection {
   private final class Initializer extends ChannelInitializer<SocketChannel> {
     @Override
     protected void initChannel(SocketChannel created) {
-      if (credentials.requiresTls()) {
-        SslHandler tls = credentials.tls().newClient(created.alloc());
-        tls.setHandshakeTimeoutMillis(HANDSHAKE_TIMEOUT_MILLIS);
+      if (shared.credentials().requiresTls()) {
+        SslHandler tls = shared.credentials().tls().newClient(created.alloc());
+        tls.setHandshakeTimeoutMillis(TLS_TIMEOUT_MILLIS);
         created.pipeline().addLast(tls);
       }
       created
           .pipeline()
           .addLast(new FlushConsolidationHandler(64, true))
-          // Until it has proven who it is, the other side is a stranger too.
-          .addLast(new FrameDecoder(() -> isReady() ? maxFrameBytes : HANDSHAKE_FRAME_BYTES))
-          .addLast(new PeerFaultHandler(faults, () -> brokerId))
+          // Accept only small frames until the peer is authenticated.
+          .addLast(
+              new FrameDecoder(() -> isReady() ? shared.maxFrameBytes() : HANDSHAKE_FRAME_BYTES))
+          .addLast(new PeerFaultHandler(shared.faults(), () -> brokerId))
           .addLast(new Responses());
     }
   }
@@ -430,13 +406,13 @@ final class PeerConnection {
         frame.release();
         return;
       }
-      if (isReady()) { // Not of a stranger at that address.
+      if (isReady()) { // Only an authenticated peer counts as alive.
         responses++;
-        events.heard();
+        shared.detector().heard(brokerId);
       }
       InFlight request = inFlight.remove(frame.correlation());
       if (request == null) {
-        frame.release(); // It timed out meanwhile.
+        frame.release(); // The request timed out or was one-way.
         return;
       }
       cancelTimeout(request);
@@ -450,6 +426,7 @@ final class PeerConnection {
 
     @Override
     public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
+      FatalErrorHandler.reportIfError(cause);
       noteFailure(PeerTls.rootCause(cause));
       context.close();
     }

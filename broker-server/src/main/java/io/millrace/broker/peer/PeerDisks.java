@@ -1,27 +1,24 @@
 package io.millrace.broker.peer;
 
+import java.util.Collections;
 import java.util.Set;
-import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 
 /**
- * What is wrong with the disks of brokers, as they say in their pings. One takes no more records: a
- * leader has to know, since it must not fill its log with what no majority will store. Or it hangs:
- * such a broker is not to be given anything to lead.
+ * The disk health that brokers report in their pings. A leader rejects writes that a majority has
+ * no space for, and leadership is not transferred to a broker whose disk hangs.
  *
- * <p>What a broker said last stays until it says something else, also while it is down: then it
- * stores nothing anyway.
- *
- * <p>Threads: any.
+ * <p>The last report is kept while a broker is down. Thread-safe.
  */
 public final class PeerDisks {
 
   private volatile BooleanSupplier ownLow = () -> false;
   private volatile BooleanSupplier ownHanging = () -> false;
-  private volatile Set<Integer> low = Set.of();
-  private volatile Set<Integer> hanging = Set.of();
+  private final Set<Integer> low = ConcurrentHashMap.newKeySet();
+  private final Set<Integer> hanging = ConcurrentHashMap.newKeySet();
 
-  /** What this broker says of its own disk. */
+  /** Sets the sources of this broker's own report. */
   public void setLocal(BooleanSupplier isLow, BooleanSupplier hangs) {
     ownLow = isLow;
     ownHanging = hangs;
@@ -36,33 +33,25 @@ public final class PeerDisks {
   }
 
   void update(int brokerId, boolean isLow, boolean hangs) {
-    if (low.contains(brokerId) != isLow || hanging.contains(brokerId) != hangs) {
-      change(brokerId, isLow, hangs);
-    }
+    update(low, brokerId, isLow);
+    update(hanging, brokerId, hangs);
   }
 
-  private synchronized void change(int brokerId, boolean isLow, boolean hangs) {
-    low = changed(low, brokerId, isLow);
-    hanging = changed(hanging, brokerId, hangs);
-  }
-
-  private static Set<Integer> changed(Set<Integer> before, int brokerId, boolean isIn) {
-    Set<Integer> changed = new TreeSet<>(before);
-    if (isIn) {
-      changed.add(brokerId);
+  private static void update(Set<Integer> brokers, int brokerId, boolean member) {
+    if (member) {
+      brokers.add(brokerId);
     } else {
-      changed.remove(brokerId);
+      brokers.remove(brokerId);
     }
-    return Set.copyOf(changed);
   }
 
-  /** Other brokers whose disk takes no records from producers. */
+  /** Returns a live view of the peers that are low on disk space. */
   public Set<Integer> low() {
-    return low;
+    return Collections.unmodifiableSet(low);
   }
 
-  /** Other brokers whose disk does not answer. */
+  /** Returns a live view of the peers whose disk is unresponsive. */
   public Set<Integer> hanging() {
-    return hanging;
+    return Collections.unmodifiableSet(hanging);
   }
 }

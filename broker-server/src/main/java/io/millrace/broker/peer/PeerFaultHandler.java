@@ -17,19 +17,11 @@ import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 
 /**
- * Carries {@link NetworkFaults} out on one connection between brokers, at either end: swallows what
- * arrives, and keeps back what arrives and what leaves. Stands behind the frame decoder. What is
- * swallowed on its way out never gets here: its sender asks {@link NetworkFaults#dropsTo} for the
- * whole message, which can be several writes.
+ * Applies {@link NetworkFaults} to one connection, after the frame decoder. It drops inbound
+ * messages and delays messages in both directions, preserving their order. Senders drop outbound
+ * messages themselves, because one message can take several writes.
  *
- * <p>Order: in each direction nothing overtakes a message that is late, whatever the jitter, and
- * also after the faults have ended.
- *
- * <p>Owns: the messages that are late and the promises of their writes; released and failed when
- * the connection closes. Their number is bounded by what peers leave unanswered.
- *
- * <p>Threads: the event loop of the connection, which is never held up. When the connection moves
- * to another event loop its late messages go along.
+ * <p>Runs on the connection's event loop. Delayed messages are released when the connection closes.
  */
 public final class PeerFaultHandler extends ChannelDuplexHandler {
 
@@ -41,11 +33,13 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
   private final Line arriving = new Line(false);
   private final Line leaving = new Line(true);
 
-  /** The broker that a PEER_HELLO on this connection named, before that was checked; 0 = none. */
+  /** The unverified broker id from PEER_HELLO, or 0. */
   private int namedPeer;
 
   /**
-   * @param peer id of the broker at the other side, 0 while it is not known or for a client
+   * Creates a handler.
+   *
+   * @param peer supplies the remote broker id, or 0 for a client or an unidentified peer
    */
   public PeerFaultHandler(NetworkFaults faults, IntSupplier peer) {
     this(faults, peer, System::nanoTime);
@@ -88,7 +82,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     }
   }
 
-  /** A handshake is lost or late too, and it alone says whose it is. */
+  /** Identifies the peer early, so that faults also apply to the handshake. */
   private void noteHello(Object message) {
     if (namedPeer == 0
         && message instanceof Frame frame
@@ -97,7 +91,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
       try {
         namedPeer = frame.header(PeerHelloRequest.parser()).getBrokerId();
       } catch (MalformedFrameException unreadable) {
-        namedPeer = 0; // Goes on to the handshake, which refuses it with the reason.
+        namedPeer = 0; // The handshake handler reports the error.
       }
     }
   }
@@ -123,7 +117,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     leaving.discard();
   }
 
-  /** The late messages of one direction, first in first out. */
+  /** The delayed messages in one direction, in FIFO order. */
   private final class Line {
 
     private final boolean outward;
@@ -159,13 +153,13 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
         ctx.executor().schedule(() -> deliverDue(ctx), waitNanos, TimeUnit.NANOSECONDS);
         scheduled = true;
       } catch (RejectedExecutionException stopping) {
-        discard(); // The event loops end, and the connection with them.
+        discard(); // The event loop is shutting down.
       }
     }
 
     private void deliverDue(ChannelHandlerContext ctx) {
       if (!ctx.executor().inEventLoop()) {
-        // The connection moved meanwhile.
+        // The connection has moved to another event loop.
         try {
           ctx.executor().execute(() -> deliverDue(ctx));
         } catch (RejectedExecutionException stopping) {

@@ -1,23 +1,16 @@
 package io.millrace.broker.peer;
 
-import com.alipay.sofa.jraft.rpc.InvokeCallback;
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
-import io.millrace.broker.raft.transport.HeartbeatBatch;
-import io.millrace.broker.raft.transport.HeartbeatSender;
-import io.millrace.broker.raft.transport.LateResponses;
-import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.security.PeerCredentials;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.PeerPingRequest;
-import io.millrace.protocol.message.RaftHeader;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
 import io.netty.channel.EventLoopGroup;
 import io.netty.util.HashedWheelTimer;
+import io.netty.util.ReferenceCountUtil;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
@@ -27,86 +20,76 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Connections of this broker to the other ones: two to each, one for votes, heartbeats and commands
- * and one for log entries, so that a vote never waits behind megabytes of entries.
+ * This broker's outbound connections. Each peer gets a control connection for votes, heartbeats and
+ * commands, and a data connection for log entries, so that a vote never queues behind bulk data.
  *
- * <p>Heartbeats of all groups to one broker travel together ({@link HeartbeatSender}).
- *
- * <p>Owns: the outgoing connections and their timers. Incoming requests of peers arrive at the
- * broker's server and are handled by {@link RaftTransport}.
- *
- * <p>Threads: every method may be called from any thread and none blocks: connections are opened in
- * the background and reopened with a growing pause, and a request to a peer that is not connected
- * fails at once.
- *
- * <p>Errors: each request ends exactly once, in its response, a failed or lost connection, or its
- * timeout.
+ * <p>Thread-safe and non-blocking. Connections are opened in the background, and requests to a
+ * disconnected peer fail immediately. Every request completes exactly once.
  */
 public final class PeerNetwork implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(PeerNetwork.class);
 
-  private static final long LATE_ANSWER_TIMEOUT_MILLIS = 2000;
-
-  /** Where a broker listens now, or null while nobody has told us. */
+  /** Looks up where a broker listens. */
   public interface AddressBook {
-    InetSocketAddress addressOf(int brokerId);
+    /** Returns the address to try after the given number of failures, or null if none is known. */
+    InetSocketAddress addressOf(int brokerId, int attempt);
   }
 
   /**
-   * Who this broker is to its peers.
+   * The identity that this broker presents in a handshake.
    *
-   * @param advertised where it listens, asked at each handshake because a port can be chosen late
-   * @param joins whether its directory has no place in the cluster yet
+   * @param advertised its address, which may not be known until the server is bound
+   * @param joins whether its data directory is new and has not registered yet
+   * @param registrationIndex see {@link KnownPeers#registrationIndex}
    */
   public record LocalIdentity(
       String clusterId,
       int brokerId,
       String incarnation,
       Supplier<InetSocketAddress> advertised,
-      BooleanSupplier joins) {}
+      BooleanSupplier joins,
+      LongSupplier registrationIndex) {}
 
-  /** Says whether the broker that answers at an address may be talked to. */
+  /** Verifies the data directory of an authenticated peer. */
   @FunctionalInterface
   public interface PeerCheck {
-    /** Why not, or null. */
+    /** Returns the reason for rejecting the peer, or null. */
     String refusal(int brokerId, String incarnation);
   }
 
   /**
-   * End of one request; exactly one method is called, once, on the request's event loop or timer.
+   * Receives the outcome of a request. Exactly one method is called, on an event loop or the timer
+   * thread.
    */
   public interface ResponseHandler {
     /** Takes ownership of the frame. */
     void onResponse(Frame frame);
 
-    /** The request was perhaps sent, perhaps not; it will get no response. */
+    /** Called when no response will arrive. The peer may have received the request. */
     void onFailure(PeerRequestException failure);
   }
 
   private final LocalIdentity identity;
-  private final AddressBook addresses;
-  private final PeerCheck check;
-  private final PeerCredentials credentials;
+  private final PeerConnection.Context context;
   private final EventLoopGroup eventLoops;
   private final EventLoop controlLoop;
-  private final HashedWheelTimer timer;
-  private final int maxFrameBytes;
+
   private final PeerDisks disks = new PeerDisks();
   private final ClusterClock clock = new ClusterClock();
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
   private final NetworkFaults faults;
-  private final LateResponses lateAnswers = new LateAnswersByControl();
-  private volatile FailureDetector detector;
+  private final FailureDetector detector = new FailureDetector(new Pinger(), System::nanoTime);
   private volatile boolean closed;
 
-  private record Peer(PeerConnection control, PeerConnection data, HeartbeatSender heartbeats) {
+  private record Peer(PeerConnection control, PeerConnection data) {
     PeerConnection get(PeerChannel channel) {
       return channel == PeerChannel.PEER_DATA ? data : control;
     }
@@ -122,14 +105,13 @@ public final class PeerNetwork implements AutoCloseable {
       NetworkFaults faults,
       int maxFrameBytes) {
     this.identity = identity;
-    this.addresses = addresses;
-    this.check = check;
-    this.credentials = credentials;
+    this.context =
+        new PeerConnection.Context(
+            identity, addresses, check, credentials, timer, faults, maxFrameBytes, detector);
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
-    this.timer = timer;
+
     this.faults = faults;
-    this.maxFrameBytes = maxFrameBytes;
   }
 
   public LocalIdentity identity() {
@@ -140,178 +122,98 @@ public final class PeerNetwork implements AutoCloseable {
     return faults;
   }
 
-  /** True if this broker keeps connections to that one, up or not. */
+  /** Returns whether the broker was added as a peer. */
   public boolean hasPeer(int brokerId) {
     return peers.containsKey(brokerId);
   }
 
-  /** Brokers that both connections are up to now, in no order. */
+  /** Returns the connected peers, in no particular order. */
   public List<Integer> connectedPeers() {
     return peers.keySet().stream().filter(this::isConnected).toList();
   }
 
-  /** Starts to keep connections to a broker; idempotent, ignored for this broker itself. */
+  /** Starts maintaining connections to a broker. Idempotent, and ignored for this broker. */
   public void addPeer(int brokerId) {
-    if (brokerId == identity.brokerId() || closed) {
-      return;
+    if (brokerId != identity.brokerId() && !closed) {
+      clock.awaitOthers();
+      peers.computeIfAbsent(brokerId, this::newPeer);
     }
-    clock.awaitOthers();
-    peers.computeIfAbsent(
-        brokerId,
-        id -> {
-          // One event loop for all that is small: a tick of the detector wakes one thread.
-          PeerConnection control = newConnection(id, PeerChannel.PEER_CONTROL, controlLoop);
-          EventLoop dataLoop = eventLoops.next();
-          PeerConnection data = newConnection(id, PeerChannel.PEER_DATA, dataLoop);
-          control.start();
-          data.start();
-          keepAlive(id, data, dataLoop);
-          return new Peer(control, data, new HeartbeatSender(linkOf(control), controlLoop));
-        });
   }
 
-  private static void keepAlive(int brokerId, PeerConnection data, EventLoop eventLoop) {
-    KeepAlive pulse =
-        new KeepAlive(
-            brokerId,
-            data::isReady,
-            data::responses,
-            () -> data.tell(ApiKind.RAFT, HeartbeatSender.HEADER), // No heartbeat in it.
-            data::reopen);
-    eventLoop.scheduleWithFixedDelay(
-        pulse::tick, KeepAlive.TICK_MILLIS, KeepAlive.TICK_MILLIS, TimeUnit.MILLISECONDS);
+  private Peer newPeer(int id) {
+    // Control connections share an event loop, so that a round of pings wakes only one thread.
+    var control =
+        new PeerConnection(context, id, PeerChannel.PEER_CONTROL, controlLoop, this::connected);
+    var data =
+        new PeerConnection(context, id, PeerChannel.PEER_DATA, eventLoops.next(), this::connected);
+    control.start();
+    data.start();
+    return new Peer(control, data);
   }
 
-  private static HeartbeatSender.Link linkOf(PeerConnection control) {
-    return (header, payload, timeoutMillis, handler) ->
-        control.send(
-            ApiKind.RAFT, header, payload, TimeUnit.MILLISECONDS.toNanos(timeoutMillis), handler);
-  }
-
-  private PeerConnection newConnection(int brokerId, PeerChannel channel, EventLoop eventLoop) {
-    return new PeerConnection(
-        identity,
-        brokerId,
-        channel,
-        addresses,
-        check,
-        credentials,
-        eventLoop,
-        timer,
-        faults,
-        maxFrameBytes,
-        new PeerConnection.Events() {
-          @Override
-          public void ready() {
-            connected(brokerId, channel);
-          }
-
-          @Override
-          public void refused() {
-            FailureDetector watching = detector;
-            if (watching != null && channel == PeerChannel.PEER_CONTROL) {
-              watching.refused(brokerId);
-            }
-          }
-
-          @Override
-          public void heard() {
-            PeerNetwork.this.heard(brokerId);
-          }
-        });
-  }
-
-  private void connected(int brokerId, PeerChannel channel) {
-    FailureDetector watching = detector;
-    if (watching != null && channel == PeerChannel.PEER_CONTROL) {
-      watching.connected(brokerId);
-    }
+  private void connected(int brokerId) {
     if (isConnected(brokerId)) {
       connectListeners.forEach(listener -> listener.accept(brokerId));
     }
   }
 
-  /** Writes all that is small; what is done at fixed times for it is done there. */
-  ScheduledExecutorService controlLoop() {
+  /** Returns the event loop shared by all control connections. */
+  public ScheduledExecutorService controlLoop() {
     return controlLoop;
   }
 
-  /** Tells the detector of what happens on the connections from now on. */
-  void watch(FailureDetector newDetector) {
-    detector = newDetector;
+  /** Starts sending pings and reporting failures. Call this before adding peers. */
+  public void watch(FailureDetector.Listener listener) {
+    detector.setListener(listener);
+    long interval = FailureDetector.PING_INTERVAL_MILLIS;
+    controlLoop.scheduleWithFixedDelay(detector::tick, interval, interval, TimeUnit.MILLISECONDS);
   }
 
-  /** Sends a ping, which nobody answers; lost without a word if there is no connection. */
-  void ping(int brokerId, PeerPingRequest ping) {
-    Peer peer = peers.get(brokerId);
-    if (peer != null) {
-      peer.control().tell(ApiKind.PEER_PING, ping);
-    }
+  public FailureDetector detector() {
+    return detector;
   }
 
-  /** Tells everybody now what pings say of this broker, because it has changed. */
+  /** Pings all peers immediately, to publish a change in disk health. */
   public void pingNow() {
-    FailureDetector watching = detector;
-    if (watching != null) {
-      watching.pingNow();
-    }
+    detector.pingNow();
   }
 
-  /** Opens both connections anew, if the one for small things seems to be up and is not. */
-  void reconnect(int brokerId) {
-    Peer peer = peers.get(brokerId);
-    if (peer != null && peer.control().isReady()) {
-      LOG.warn("nothing gets through to broker {}: its connections are opened anew", brokerId);
-      peer.control().reopen();
-      peer.data().reopen();
-    }
-  }
-
-  /** What is wrong with whose disk, as pings say. */
   public PeerDisks disks() {
     return disks;
   }
 
-  /** The time as most brokers have it, as pings say. */
   public ClusterClock clock() {
     return clock;
   }
 
-  /** A ping of this broker came. */
+  /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(brokerId, ping.getClockMillis());
     }
-    FailureDetector watching = detector;
-    if (watching != null) {
-      watching.pinged(
-          brokerId,
-          ping.getProcessEpoch(),
-          ping.getSentNanos(),
-          ping.getSeenProcessEpoch(),
-          ping.getSeenNanos());
-    }
+    detector.pinged(
+        brokerId,
+        ping.getProcessEpoch(),
+        ping.getSentNanos(),
+        ping.getSeenProcessEpoch(),
+        ping.getSeenNanos());
   }
 
   /**
-   * True if that broker cannot have taken this one for dead: both connections are up, and it
-   * answered a ping so lately that its failure detector still waits.
+   * Returns whether the peer is connected and acknowledged a ping so recently that it cannot be
+   * suspecting this broker.
    */
   public boolean hasContact(int brokerId) {
-    FailureDetector watching = detector;
-    return watching != null && isConnected(brokerId) && watching.hasContact(brokerId);
+    return isConnected(brokerId) && detector.hasContact(brokerId);
   }
 
-  /** A request or a response of this broker came, on whichever connection. */
+  /** Records that a message arrived from the peer. */
   public void heard(int brokerId) {
-    FailureDetector watching = detector;
-    if (watching != null) {
-      watching.heard(brokerId);
-    }
+    detector.heard(brokerId);
   }
 
-  /** Tells of every peer whose two connections are up again; called on an event loop. */
+  /** Adds a listener that runs on an event loop whenever a peer becomes connected. */
   public void addConnectListener(IntConsumer listener) {
     connectListeners.add(listener);
   }
@@ -320,17 +222,18 @@ public final class PeerNetwork implements AutoCloseable {
     connectListeners.remove(listener);
   }
 
-  /** True if both connections to the broker are up. */
+  /** Returns whether both connections to the peer are established. */
   public boolean isConnected(int brokerId) {
     Peer peer = peers.get(brokerId);
     return peer != null && peer.control().isReady() && peer.data().isReady();
   }
 
   /**
-   * Sends one request.
+   * Sends a request. See {@link PeerClient} for a typed interface.
    *
-   * @param payload consumed, or null
-   * @throws PeerRequestException if the request was certainly not sent; the handler is not called
+   * @param payload released by this method; may be null
+   * @throws PeerRequestException if the request was not sent, in which case the handler is not
+   *     called
    */
   public void request(
       int brokerId,
@@ -343,91 +246,58 @@ public final class PeerNetwork implements AutoCloseable {
       throws PeerRequestException {
     Peer peer = peers.get(brokerId);
     if (peer == null) {
-      if (payload != null) {
-        payload.release();
-      }
-      throw PeerRequestException.notSent("broker " + brokerId + " is no known peer");
+      ReferenceCountUtil.release(payload);
+      throw PeerRequestException.notSent("broker " + brokerId + " is not a known peer");
     }
     peer.get(channel)
         .send(kind, header, payload, TimeUnit.MILLISECONDS.toNanos(timeoutMillis), handler);
   }
 
-  /** Sends a heartbeat with those of other groups; its callback is always called, later. */
-  public void heartbeat(
-      int brokerId, AppendEntriesRequest request, InvokeCallback callback, long timeoutMillis)
-      throws PeerRequestException {
-    Peer peer = peers.get(brokerId);
-    if (peer == null) {
-      throw PeerRequestException.notSent("broker " + brokerId + " is no known peer");
-    }
-    peer.heartbeats().send(request, callback, timeoutMillis);
-  }
-
-  /** How answers to heartbeats travel that missed the response to their frame. */
-  public LateResponses lateAnswers() {
-    return lateAnswers;
-  }
-
-  private final class LateAnswersByControl implements LateResponses {
-
-    @Override
-    public void send(int brokerId, ByteBuf payload) {
-      RaftHeader header = RaftHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build();
-      try {
-        request(
-            brokerId,
-            PeerChannel.PEER_CONTROL,
-            ApiKind.RAFT,
-            header,
-            payload,
-            LATE_ANSWER_TIMEOUT_MILLIS,
-            new ResponseHandler() {
-              @Override
-              public void onResponse(Frame frame) {
-                frame.release();
-              }
-
-              @Override
-              public void onFailure(PeerRequestException failure) {
-                LOG.debug("late answers to broker {}: {}", brokerId, failure.getMessage());
-              }
-            });
-      } catch (PeerRequestException e) {
-        LOG.debug("late answers to broker {} are not sent: {}", brokerId, e.getMessage());
-      }
-    }
-
-    @Override
-    public void take(int brokerId, ByteBuf payload) throws InvalidProtocolBufferException {
-      Peer peer = peers.get(brokerId);
-      if (peer != null) {
-        peer.heartbeats().answered(HeartbeatBatch.decode(payload));
-      }
-    }
-  }
-
-  /** Looks for changed addresses now instead of after the pause between attempts. */
+  /** Retries disconnected peers immediately. */
   public void addressesChanged() {
-    peers
-        .values()
-        .forEach(
-            p -> {
-              p.control().reconnectNow();
-              p.data().reconnectNow();
-            });
+    for (Peer peer : peers.values()) {
+      peer.control().reconnectNow();
+      peer.data().reconnectNow();
+    }
   }
 
-  /** Closes all connections; requests in flight fail. The event loops belong to the caller. */
+  /** Closes all connections and fails in-flight requests. The caller shuts down the event loops. */
   @Override
   public void close() {
     closed = true;
-    peers
-        .values()
-        .forEach(
-            p -> {
-              p.heartbeats().close();
-              p.control().close();
-              p.data().close();
-            });
+    for (Peer peer : peers.values()) {
+      peer.control().close();
+      peer.data().close();
+    }
+  }
+
+  private final class Pinger implements FailureDetector.Pinger {
+    @Override
+    public void ping(int brokerId, long life, long sentNanos, long seenLife, long seenNanos) {
+      Peer peer = peers.get(brokerId);
+      if (peer != null) {
+        PeerPingRequest ping =
+            PeerPingRequest.newBuilder()
+                .setProcessEpoch(life)
+                .setSentNanos(sentNanos)
+                .setSeenProcessEpoch(seenLife)
+                .setSeenNanos(seenNanos)
+                .setDiskLow(disks.ownIsLow())
+                .setDiskHangs(disks.ownHangs())
+                .setClockMillis(clock.ownMillis())
+                .build();
+        peer.control().tell(ApiKind.PEER_PING, ping);
+      }
+    }
+
+    @Override
+    public void reconnect(int brokerId) {
+      Peer peer = peers.get(brokerId);
+      if (peer != null && peer.control().isReady()) {
+        LOG.warn("Broker {} does not acknowledge pings; reconnecting", brokerId);
+        peer.control().reopen();
+        peer.data().reopen();
+      }
+    }
   }
 }

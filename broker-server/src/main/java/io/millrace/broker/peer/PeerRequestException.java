@@ -1,6 +1,6 @@
 package io.millrace.broker.peer;
 
-/** A request to another broker that got no response. */
+/** A request to another broker received no response. */
 public final class PeerRequestException extends Exception {
 
   private static final long serialVersionUID = 1L;
@@ -26,7 +26,7 @@ public final class PeerRequestException extends Exception {
     return new PeerRequestException(message, false, true);
   }
 
-  /** False: the peer may have received and executed the request. */
+  /** Returns false if the peer may have executed the request. */
   public boolean certainlyNotSent() {
     return certainlyNotSent;
   }

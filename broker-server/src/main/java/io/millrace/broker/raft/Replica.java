@@ -193,7 +193,11 @@ public final class Replica implements RaftGroup {
   private GroupNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
     GroupNodeOptions options =
         new GroupNodeOptions(
-            spec.groupId(), context.network(), members::receivers, members::setReplicators);
+            spec.groupId(),
+            context.network(),
+            context.requests(),
+            members::receivers,
+            members::setReplicators);
     NodeOptionsFactory.apply(options, context.settings());
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);

@@ -1,9 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.raft.Replica;
@@ -80,7 +80,7 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   public CompletableFuture<LeaderMover.Result> move(LeaderBalancePlanner.Move move) {
-    LeaderDirectory.Key key = move.key();
+    RaftGroupId key = move.key();
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
     if (partition == null || replica == null || partition.leaderTerm() == 0) {

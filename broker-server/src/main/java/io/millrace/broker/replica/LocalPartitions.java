@@ -4,6 +4,7 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -58,7 +59,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final PartitionEnvironment environment;
   private final LeaderDirectory leaders;
   private final MetadataService metadata;
-  private final Map<LeaderDirectory.Key, Partition> serving = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
   private final Map<String, ReplicaId> started = new ConcurrentHashMap<>();
   private final Map<String, String> topicNames = new ConcurrentHashMap<>();
   private volatile Consumer<String> changed = group -> {};
@@ -84,7 +85,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   @Override
   public Partition find(UUID topicId, int partition) {
-    return serving.get(new LeaderDirectory.Key(topicId, partition));
+    return serving.get(new RaftGroupId(topicId, partition));
   }
 
   /**

@@ -1,7 +1,6 @@
 package io.millrace.broker.replica;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
@@ -165,7 +164,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
       return mover
           .move(
               new LeaderBalancePlanner.Move(
-                  new LeaderDirectory.Key(key.topicId(), key.partition()), brokerId, toBroker))
+                  new RaftGroupId(key.topicId(), key.partition()), brokerId, toBroker))
           .handle(
               (response, failure) ->
                   failure != null

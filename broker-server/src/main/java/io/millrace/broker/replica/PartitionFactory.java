@@ -3,6 +3,7 @@ package io.millrace.broker.replica;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
@@ -29,7 +30,7 @@ record PartitionFactory(
     PartitionSettings settings,
     PartitionEnvironment environment,
     LeaderDirectory leaders,
-    Map<LeaderDirectory.Key, Partition> serving,
+    Map<RaftGroupId, Partition> serving,
     Runnable changed)
     implements StateMachineFactory {
 
@@ -40,8 +41,8 @@ record PartitionFactory(
     return new Announcing(partition);
   }
 
-  private LeaderDirectory.Key key() {
-    return new LeaderDirectory.Key(id.topicId(), id.partition());
+  private RaftGroupId key() {
+    return new RaftGroupId(id.topicId(), id.partition());
   }
 
   @Override

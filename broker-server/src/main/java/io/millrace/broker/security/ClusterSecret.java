@@ -8,15 +8,13 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * What every broker of a cluster knows and nobody else: 32 random bytes, written as 64 hexadecimal
- * digits. It is never sent; a broker shows that it knows it by a keyed hash (HMAC-SHA256, RFC 2104)
- * over what both sides of a new connection said.
- *
- * <p>Threads: immutable, any. Errors: texts never hold the secret.
+ * The secret shared by the brokers of a cluster: 32 random bytes, stored as hexadecimal digits. It
+ * is never transmitted or logged. Brokers prove that they know it with an HMAC-SHA256 (RFC 2104)
+ * over the {@link PeerTranscript}. Immutable.
  */
 public final class ClusterSecret {
 
-  /** Also the size of a nonce and of a proof. */
+  /** Size of a secret, a nonce and a proof. */
   public static final int BYTES = 32;
 
   private static final String HMAC = "HmacSHA256";
@@ -28,33 +26,29 @@ public final class ClusterSecret {
     this.key = key;
   }
 
-  /** A new one. */
   public static ClusterSecret random() {
     return new ClusterSecret(nonce());
   }
 
-  /** Random bytes that no connection had before. */
+  /** Returns a fresh random nonce. */
   public static byte[] nonce() {
     byte[] bytes = new byte[BYTES];
     RANDOM.nextBytes(bytes);
     return bytes;
   }
 
-  /** Reads what {@link #print} wrote. */
+  /** Parses the output of {@link #print}. */
   public static ClusterSecret parse(String text) {
     String digits = text.strip();
     if (!digits.matches("[0-9a-fA-F]{" + 2 * BYTES + "}")) {
       throw new IllegalArgumentException(
-          "a cluster secret is one line of "
-              + 2 * BYTES
-              + " hexadecimal digits, this text has "
-              + digits.length()
-              + " characters or others than these");
+          "a cluster secret must be one line of %s hexadecimal digits; found %s characters"
+              .formatted(2 * BYTES, digits.length()));
     }
     return new ClusterSecret(HexFormat.of().parseHex(digits));
   }
 
-  /** The secret itself, for its file; nothing else may show it. */
+  /** Returns the secret in hexadecimal, for writing to its file. */
   public String print() {
     return HexFormat.of().formatHex(key);
   }
@@ -65,11 +59,11 @@ public final class ClusterSecret {
       mac.init(new SecretKeySpec(key, HMAC));
       return mac.doFinal(message);
     } catch (GeneralSecurityException e) {
-      throw new IllegalStateException("every Java has " + HMAC, e);
+      throw new IllegalStateException("the JDK does not provide " + HMAC, e);
     }
   }
 
-  /** Takes as long for a nearly right proof as for any other. */
+  /** Compares proofs in constant time. */
   static boolean isSame(byte[] proof, byte[] expected) {
     return MessageDigest.isEqual(proof, expected);
   }

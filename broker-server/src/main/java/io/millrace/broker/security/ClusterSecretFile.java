@@ -20,10 +20,8 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * The file that holds a cluster's secret: one line, mode 600.
- *
- * <p>Durability: a made file is on disk, whole, when {@link #createIfMissing} returns. Errors:
- * {@link ConfigException}, one line that never holds the secret.
+ * Reads and creates the cluster secret file, which has one line and mode 600. An invalid file
+ * causes a {@link ConfigException} that never includes the secret.
  */
 public final class ClusterSecretFile {
 
@@ -32,12 +30,12 @@ public final class ClusterSecretFile {
   private static final Set<PosixFilePermission> OF_OTHERS =
       PosixFilePermissions.fromString("---rwxrwx");
 
-  /** Beyond any secret; a wrong file is not read whole. */
+  /** Avoids reading a large file that was configured by mistake. */
   private static final int MAX_BYTES = 4096;
 
   private ClusterSecretFile() {}
 
-  /** Makes a secret unless there is one. True if it was made; then other brokers need a copy. */
+  /** Durably creates a random secret unless the file exists, and returns whether it did. */
   public static boolean createIfMissing(Path file) throws IOException {
     if (Files.exists(file)) {
       read(file);
@@ -45,7 +43,7 @@ public final class ClusterSecretFile {
     }
     Path directory = file.toAbsolutePath().getParent();
     Files.createDirectories(directory);
-    // Under another name first, so that no broker ever reads half a secret.
+    // Write to a temporary file, so that no broker reads a partial secret.
     Path temporary = file.resolveSibling(file.getFileName() + "." + UUID.randomUUID() + ".new");
     try {
       Set<StandardOpenOption> options =
@@ -62,7 +60,7 @@ public final class ClusterSecretFile {
       new LocalDisk().syncDirectory(directory);
       return true;
     } catch (FileAlreadyExistsException another) {
-      read(file); // Made by somebody else meanwhile: that one counts.
+      read(file); // Another process created it first.
       return false;
     } finally {
       Files.deleteIfExists(temporary);
@@ -74,14 +72,14 @@ public final class ClusterSecretFile {
       requireOwnerOnly(file);
       if (Files.size(file) > MAX_BYTES) {
         throw new ConfigException(
-            file + " has " + Files.size(file) + " bytes, so it holds no cluster secret");
+            file + " has " + Files.size(file) + " bytes, too many for a cluster secret");
       }
       return ClusterSecret.parse(Files.readString(file));
     } catch (NoSuchFileException missing) {
       throw new ConfigException(
           file
-              + " does not exist; copy it from another broker of the cluster, or let broker format"
-              + " make it for a new cluster",
+              + " does not exist; copy it from another broker, or run `broker format` to"
+              + " create it for a new cluster",
           missing);
     } catch (IOException unreadable) {
       throw new ConfigException(describe(unreadable), unreadable);
@@ -90,14 +88,14 @@ public final class ClusterSecretFile {
     }
   }
 
-  /** Java names only the file in some of its failures. */
+  /** Adds a reason to exceptions whose message is only a file name. */
   static String describe(IOException failure) {
     return failure instanceof FileSystemException named && named.getReason() == null
         ? named.getFile() + " cannot be read: " + failure.getClass().getSimpleName()
         : failure.getMessage();
   }
 
-  /** Refuses a file that others than its owner may use. */
+  /** Rejects a file that is accessible to other users. */
   static void requireOwnerOnly(Path file) throws IOException {
     if (!hasModes(file)) {
       return;
@@ -106,9 +104,9 @@ public final class ClusterSecretFile {
     if (mode.stream().anyMatch(OF_OTHERS::contains)) {
       throw new ConfigException(
           file
-              + " has the mode "
+              + " has mode "
               + PosixFilePermissions.toString(mode)
-              + ", so others than its owner may use it; chmod 600 it");
+              + " and is accessible to other users; run chmod 600 on it");
     }
   }
 

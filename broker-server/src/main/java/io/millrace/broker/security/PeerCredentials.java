@@ -1,14 +1,14 @@
 package io.millrace.broker.security;
 
 /**
- * How this broker shows its peers that it belongs to the cluster, and how they show it.
+ * The credentials with which brokers authenticate each other.
  *
- * @param secret of the cluster; null = none: this broker neither calls nor admits another one
- * @param tls for connections between brokers; null = they are in plain text
+ * @param secret the cluster secret, or null to disable peer connections
+ * @param tls the TLS configuration, or null for plaintext
  */
 public record PeerCredentials(ClusterSecret secret, PeerTls tls) {
 
-  /** Of a broker that is its whole cluster. */
+  /** For a single-broker cluster. */
   public static final PeerCredentials NONE = new PeerCredentials(null, null);
 
   public boolean requiresTls() {

@@ -8,8 +8,7 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * Reads what a broker shows the others, and refuses to start without it when there are others.
- * Errors: {@link ConfigException}, one line.
+ * Loads the {@link PeerCredentials}. Throws {@link ConfigException} if they are missing or invalid.
  */
 public final class PeerSecurity {
 
@@ -41,7 +40,7 @@ public final class PeerSecurity {
     }
   }
 
-  /** Only a broker that is its whole cluster needs no secret. */
+  /** Requires a secret unless the cluster has only one broker. */
   public static void requireSecret(
       PeerCredentials credentials, int brokerId, Collection<Integer> brokersOfCluster) {
     List<Integer> others = brokersOfCluster.stream().filter(id -> id != brokerId).sorted().toList();
@@ -49,8 +48,8 @@ public final class PeerSecurity {
       throw new ConfigException(
           "cluster.secret.file is missing, but the cluster has other brokers "
               + others
-              + ". Set it to the file with the secret that all of them share; broker format makes"
-              + " one on the first broker, copy it to the others");
+              + ". Set it to the shared secret file: `broker format` creates it on the"
+              + " first broker, and the others need a copy");
     }
   }
 }

@@ -26,18 +26,15 @@ import javax.naming.ldap.Rdn;
 import javax.net.ssl.SSLPeerUnverifiedException;
 
 /**
- * TLS between brokers. Both sides show a certificate that names its broker: {@code broker-1} as a
- * DNS name among the subject's alternative names, or as the common name of a certificate without
- * such names (RFC 6125, 6.4.4). Where a broker listens plays no part, so addresses may change.
- *
- * <p>Threads: immutable, any. Errors: {@link IOException}, one line that names the file.
+ * Mutual TLS between brokers. A certificate identifies its broker as {@code broker-<id>}, in a DNS
+ * subject alternative name or, if there is none, in the common name (RFC 6125, section 6.4.4). Host
+ * names are not checked, so brokers can change addresses. Immutable.
  */
 public final class PeerTls {
 
-  /** The first byte of a TLS connection: a handshake record. No frame begins with it. */
+  /** The first byte of a TLS handshake. No plaintext frame starts with it. */
   public static final int FIRST_BYTE = 22;
 
-  /** Both ends are brokers, so nothing older needs to be spoken. */
   private static final String[] PROTOCOLS = {"TLSv1.3", "TLSv1.2"};
 
   private static final int DNS_NAME = 2;
@@ -50,7 +47,11 @@ public final class PeerTls {
     this.server = server;
   }
 
-  /** Reads the files, and refuses a certificate that is not of this broker. */
+  /**
+   * Loads the PEM files.
+   *
+   * @throws IOException if a file is invalid or the certificate does not identify this broker
+   */
   public static PeerTls load(PeerTlsFiles files, int brokerId) throws IOException {
     List<X509Certificate> own = certificates(files.certificate());
     String error = checkName(namesIn(own.get(0)), brokerId);
@@ -65,7 +66,7 @@ public final class PeerTls {
               .protocols(PROTOCOLS)
               .keyManager(files.certificate().toFile(), files.key().toFile())
               .trustManager(trusted)
-              // The name is the broker's, not the host's: refusal() compares it.
+              // checkName verifies the broker id instead of the host name.
               .endpointIdentificationAlgorithm(null)
               .build(),
           SslContextBuilder.forServer(files.certificate().toFile(), files.key().toFile())
@@ -76,12 +77,8 @@ public final class PeerTls {
               .build());
     } catch (IOException | IllegalArgumentException unusable) {
       throw new IOException(
-          files.key()
-              + " is no private key for "
-              + files.certificate()
-              + " ("
-              + rootCause(unusable)
-              + "); it must be PKCS #8 in PEM, not encrypted",
+          "%s is not a private key for %s (%s); it must be unencrypted PKCS #8 in PEM"
+              .formatted(files.key(), files.certificate(), rootCause(unusable)),
           unusable);
     }
   }
@@ -91,12 +88,12 @@ public final class PeerTls {
       Collection<? extends Certificate> read =
           CertificateFactory.getInstance("X.509").generateCertificates(in);
       if (read.isEmpty()) {
-        throw new IOException(file + " holds no certificate; it must hold one in PEM");
+        throw new IOException(file + " contains no PEM certificate");
       }
       return read.stream().map(X509Certificate.class::cast).toList();
     } catch (CertificateException unreadable) {
       throw new IOException(
-          file + " is no list of certificates in PEM: " + unreadable.getMessage(), unreadable);
+          file + " is not a PEM certificate file: " + unreadable.getMessage(), unreadable);
     }
   }
 
@@ -108,22 +105,22 @@ public final class PeerTls {
     return server.newHandler(allocator);
   }
 
-  /** The names in the certificate of the other side, after the TLS handshake. */
+  /** Returns the names in the peer's certificate, after the handshake. */
   public static Set<String> peerNames(SslHandler handler) {
     try {
       Certificate[] chain = handler.engine().getSession().getPeerCertificates();
       return namesIn((X509Certificate) chain[0]);
     } catch (SSLPeerUnverifiedException withoutCertificate) {
-      return Set.of(); // Names nobody, so it is refused.
+      return Set.of(); // Matches no broker.
     }
   }
 
-  /** Why a certificate with these names does not belong to that broker; null if it does. */
+  /** Returns an error message if the names do not identify the broker, or null. */
   public static String checkName(Set<String> names, int brokerId) {
     String expected = "broker-" + brokerId;
     return names.contains(expected)
         ? null
-        : "the certificate names " + names + ", not " + expected + "; make one that does";
+        : "the certificate names " + names + ", not " + expected + "; issue one with that name";
   }
 
   static Set<String> namesIn(X509Certificate certificate) {
@@ -145,12 +142,12 @@ public final class PeerTls {
         }
       }
     } catch (CertificateException | InvalidNameException unreadable) {
-      return Set.of(); // A certificate whose names cannot be read names nobody.
+      return Set.of(); // Matches no broker.
     }
     return names;
   }
 
-  /** The innermost reason, which says more than the wrappers of the TLS engine. */
+  /** Returns the message of the innermost cause, which is more specific than the TLS engine's. */
   public static String rootCause(Throwable failure) {
     Throwable cause = failure;
     while (cause.getCause() != null) {

@@ -1,33 +1,31 @@
 package io.millrace.broker.security;
 
+import com.google.protobuf.ByteString;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerHelloResponse;
-import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufUtil;
+import io.netty.buffer.Unpooled;
 
 /**
- * What the two brokers at the ends of a new connection said, and the proofs over it that both know
- * the cluster's secret.
+ * The handshake messages over which two brokers prove that they know the cluster secret.
  *
- * <p>Each side contributes a random nonce, so a recorded proof is right on no other connection. The
- * two directions have different labels and name the initiator first, so a proof cannot be sent back
- * to the broker that made it, nor passed on to a third one.
+ * <p>Both sides contribute a nonce, which prevents replay. The proofs have different labels and
+ * cover both broker ids, which prevents reflecting a proof or relaying it to a third broker.
  *
- * <p>The hashed bytes, each text and byte array behind its length as int32, big endian:
+ * <p>The HMAC input is big-endian. Strings and byte arrays have an int32 length prefix.
  *
  * <pre>
- * label             "millrace peer initiator 1" or "millrace peer acceptor 1"
- * cluster           text
- * initiator         broker id int32, incarnation text, host text, port int32
- * acceptor          broker id int32, incarnation text
- * channel           int32
- * versions          int32 each: lowest and highest that are offered, the chosen one
- * nonces            of the initiator, of the acceptor
+ * label      "millrace peer initiator 1" or "millrace peer acceptor 1"
+ * cluster    string
+ * initiator  broker id int32, incarnation string, host string, port int32
+ * acceptor   broker id int32, incarnation string
+ * channel    int32
+ * versions   min offered, max offered, chosen; int32 each
+ * nonces     initiator's, acceptor's
  * </pre>
  *
- * @param hello of the broker that opened the connection
- * @param acceptorId the broker that the initiator means, or that this one is
- * @param response to the hello
+ * @param acceptorId id of the broker that accepts the connection
  */
 public record PeerTranscript(PeerHelloRequest hello, int acceptorId, PeerHelloResponse response) {
 
@@ -51,41 +49,26 @@ public record PeerTranscript(PeerHelloRequest hello, int acceptorId, PeerHelloRe
   }
 
   private byte[] bytes(String label) {
-    byte[][] texts = {
-      utf8(label),
-      utf8(hello.getClusterId()),
-      utf8(hello.getIncarnation()),
-      utf8(hello.getHost()),
-      utf8(response.getIncarnation()),
-      hello.getNonce().toByteArray(),
-      response.getNonce().toByteArray()
-    };
-    int size = 7 * Integer.BYTES;
-    for (byte[] text : texts) {
-      size += Integer.BYTES + text.length;
-    }
-    ByteBuffer bytes = ByteBuffer.allocate(size);
-    put(bytes, texts[0]);
-    put(bytes, texts[1]);
-    bytes.putInt(hello.getBrokerId());
-    put(bytes, texts[2]);
-    put(bytes, texts[3]);
-    bytes.putInt(hello.getPort());
-    bytes.putInt(acceptorId);
-    put(bytes, texts[4]);
-    bytes.putInt(hello.getChannelValue());
-    bytes.putInt(hello.getMinVersion()).putInt(hello.getMaxVersion());
-    bytes.putInt(response.getVersion());
-    put(bytes, texts[5]);
-    put(bytes, texts[6]);
-    return bytes.array();
+    ByteBuf out = Unpooled.buffer();
+    write(out, ByteString.copyFromUtf8(label));
+    write(out, hello.getClusterIdBytes());
+    out.writeInt(hello.getBrokerId());
+    write(out, hello.getIncarnationBytes());
+    write(out, hello.getHostBytes());
+    out.writeInt(hello.getPort());
+    out.writeInt(acceptorId);
+    write(out, response.getIncarnationBytes());
+    out.writeInt(hello.getChannelValue());
+    out.writeInt(hello.getMinVersion()).writeInt(hello.getMaxVersion());
+    out.writeInt(response.getVersion());
+    write(out, hello.getNonce());
+    write(out, response.getNonce());
+    byte[] bytes = ByteBufUtil.getBytes(out);
+    out.release();
+    return bytes;
   }
 
-  private static byte[] utf8(String text) {
-    return text.getBytes(StandardCharsets.UTF_8);
-  }
-
-  private static void put(ByteBuffer bytes, byte[] text) {
-    bytes.putInt(text.length).put(text);
+  private static void write(ByteBuf out, ByteString value) {
+    out.writeInt(value.size()).writeBytes(value.toByteArray());
   }
 }

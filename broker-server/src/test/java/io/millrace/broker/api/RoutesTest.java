@@ -15,8 +15,8 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.RegisterBroker;
-import io.millrace.broker.cluster.message.ReplicasRemoved;
-import io.millrace.broker.cluster.message.ReplicasStarted;
+import io.millrace.broker.cluster.message.ReplicaReport;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
@@ -184,10 +184,10 @@ class RoutesTest {
                 .setRegisterBroker(RegisterBroker.newBuilder().setId(3))
                 .build(),
             MetadataCommand.newBuilder()
-                .setReplicasStarted(ReplicasStarted.newBuilder().setBroker(3))
+                .setReplicasStarted(ReplicaReport.newBuilder().setBroker(3))
                 .build(),
             MetadataCommand.newBuilder()
-                .setReplicasRemoved(ReplicasRemoved.newBuilder().setBroker(3))
+                .setReplicasRemoved(ReplicaReport.newBuilder().setBroker(3))
                 .build(),
             MetadataCommand.newBuilder()
                 .setAllocateProducerIds(AllocateProducerIds.newBuilder().setBroker(3))
@@ -292,7 +292,7 @@ class RoutesTest {
             .build();
     handle(kind, request);
     assertThat(moves)
-        .containsExactly(new LeaderBalancePlanner.Move(new LeaderDirectory.Key(TOPIC, 4), 1, 3));
+        .containsExactly(new LeaderBalancePlanner.Move(new RaftGroupId(TOPIC, 4), 1, 3));
     assertThat(responder.header).isEqualTo(TransferLeaderResponse.getDefaultInstance());
     responder.header = null;
     handle(kind, request);

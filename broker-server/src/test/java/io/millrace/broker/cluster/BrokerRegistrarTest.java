@@ -3,6 +3,7 @@ package io.millrace.broker.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -14,7 +15,12 @@ class BrokerRegistrarTest {
   private final List<String> refusals = new ArrayList<>();
 
   private BrokerRegistrar registrar(int broker) {
-    return new BrokerRegistrar(cluster.node(broker).metadata, cluster.scheduler, refusals::add);
+    return new BrokerRegistrar(
+        cluster.node(broker).metadata,
+        cluster.scheduler,
+        refusals::add,
+        MetadataCommands::registerBroker,
+        idx -> {});
   }
 
   private BrokerEntry registered(int broker) {
@@ -22,7 +28,7 @@ class BrokerRegistrarTest {
   }
 
   @Test
-  void registersThroughWhoeverLeads() {
+  void registersThroughTheLeader() {
     cluster.elect(1);
     BrokerRegistrar registrar = registrar(2);
     registrar.register(cluster.node(2).entry());
@@ -47,7 +53,7 @@ class BrokerRegistrarTest {
   }
 
   @Test
-  void anEarlierRegistrationInTheStateIsNoProof() {
+  void earlierRegistrationDoesNotProveCatchUp() {
     cluster.elect(1);
     registrar(2).register(cluster.node(2).entry());
     cluster.scheduler.advance(100);
@@ -87,22 +93,7 @@ class BrokerRegistrarTest {
   }
 
   @Test
-  void aNewAddressIsRegisteredEvenIfItComesWhileRegistering() {
-    cluster.elect(1);
-    BrokerRegistrar registrar = registrar(2);
-    BrokerEntry entry = cluster.node(2).entry();
-    registrar.register(entry);
-    BrokerEntry moved = new BrokerEntry(2, entry.incarnation(), "10.0.0.9", 4711, "1", 1);
-    registrar.register(moved);
-    cluster.scheduler.advance(100);
-    assertThat(registered(2)).isEqualTo(moved);
-    registrar.register(entry);
-    cluster.scheduler.advance(100);
-    assertThat(registered(2)).isEqualTo(entry);
-  }
-
-  @Test
-  void aWipedBrokerIsRefusedForGood() {
+  void wipedBrokerIsRejectedPermanently() {
     cluster.elect(1);
     registrar(2).register(cluster.node(2).entry());
     cluster.scheduler.advance(100);
@@ -112,7 +103,7 @@ class BrokerRegistrarTest {
     cluster.scheduler.advance(100);
     assertThat(refusals).hasSize(1);
     assertThat(refusals.get(0)).contains("broker 2", new UUID(99, 2).toString());
-    assertThat(wiped.refusal()).isEqualTo(refusals.get(0));
+
     assertThat(wiped.isCaughtUp()).isFalse();
     int committed = cluster.committed();
     wiped.register(entry);

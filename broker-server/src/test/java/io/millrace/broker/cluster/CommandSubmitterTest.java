@@ -9,12 +9,13 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Every way to a result: here, forwarded, late, lost. */
 class CommandSubmitterTest {
 
   private static final MetadataCommand IDS = MetadataCommands.allocateProducerIds(1, 1000);
@@ -26,7 +27,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void theLeaderProposesItself() {
+  void leaderProposesLocally() {
     FakeCluster cluster = FakeCluster.started(3);
     int before = cluster.forwards;
     MetadataResult result = cluster.join(cluster.node(1).metadata.submit(IDS, 1000));
@@ -36,7 +37,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void otherBrokersForwardToIt() {
+  void followerForwardsToTheLeader() {
     FakeCluster cluster = FakeCluster.started(3);
     int before = cluster.forwards;
     MetadataResult result = cluster.join(cluster.node(3).metadata.submit(IDS, 1000));
@@ -45,7 +46,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void withoutALeaderItWaitsForOne() {
+  void waitsForALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);
     CompletableFuture<MetadataResult> future = cluster.node(2).metadata.submit(IDS, 5000);
@@ -56,7 +57,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void withoutALeaderUntilTheDeadlineItIsCertainlyNotDone() {
+  void failsAsNotDoneWithoutALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);
     CompletableFuture<MetadataResult> future = cluster.node(2).metadata.submit(IDS, 700);
@@ -89,7 +90,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aLostAnswerIsUnknownAndTheCommandIsNotSentAgain() {
+  void doesNotResendAfterALostResponse() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.link = FakeCluster.Link.LOSES_ANSWERS;
     MetadataResult result = cluster.join(cluster.node(2).metadata.submit(IDS, 1000));
@@ -99,7 +100,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aSilentLeaderEndsInUnknownAtTheDeadline() {
+  void timesOutOnASilentLeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.link = FakeCluster.Link.SILENT;
     CompletableFuture<MetadataResult> future = cluster.node(2).metadata.submit(IDS, 1000);
@@ -108,14 +109,14 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aLeaderThatSeemsDownIsNotAsked() {
+  void skipsASuspectedLeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.seemDown.add(1);
     int before = cluster.forwards;
     CompletableFuture<MetadataResult> refused = cluster.node(2).metadata.submit(IDS, 1000);
     cluster.scheduler.advance(1000);
     assertError(refused.join(), ErrorCode.NO_METADATA_LEADER, Outcome.NOT_DONE);
-    assertThat(refused.join().getErrorText()).contains("broker 1", "does not answer");
+    assertThat(refused.join().getErrorText()).contains("broker 1", "is not responding");
     assertThat(cluster.forwards).isEqualTo(before);
 
     CompletableFuture<MetadataResult> later = cluster.node(2).metadata.submit(IDS, 5000);
@@ -127,7 +128,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aLeaderThatFallsSilentWithTheCommandIsNotWaitedForAndNotAskedAgain() {
+  void stopsWaitingWhenTheLeaderBecomesSuspected() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.link = FakeCluster.Link.SILENT;
     int before = cluster.forwards;
@@ -137,7 +138,7 @@ class CommandSubmitterTest {
     cluster.seemDown.add(1);
     cluster.scheduler.advance(CommandSubmitter.WATCH_MILLIS);
     assertError(future.join(), ErrorCode.OUTCOME_UNKNOWN, Outcome.UNKNOWN);
-    assertThat(future.join().getErrorText()).contains("broker 1 was given it");
+    assertThat(future.join().getErrorText()).contains("broker 1 stopped responding");
 
     cluster.elect(3);
     cluster.link = FakeCluster.Link.UP;
@@ -147,7 +148,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aSlowLeaderThatIsThereIsWaitedFor() {
+  void waitsForASlowLiveLeader() {
     FakeCluster cluster = FakeCluster.started(3);
     int timers = cluster.scheduler.size();
     cluster.holdCommits = true;
@@ -162,7 +163,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aLeaderWithoutAMajorityEndsInUnknownAtTheDeadline() {
+  void timesOutWithoutAMajority() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.holdCommits = true;
     CompletableFuture<MetadataResult> future = cluster.node(1).metadata.submit(IDS, 1000);
@@ -192,7 +193,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aForwardedCommandIsNotPassedOn() {
+  void doesNotForwardTwice() {
     FakeCluster cluster = FakeCluster.started(3);
     int before = cluster.forwards;
     MetadataResult result = cluster.node(2).metadata.submitForwarded(IDS, 1000).join();
@@ -202,7 +203,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aRefusalOfTheStateIsAnAnswer() {
+  void returnsStateMachineRejections() {
     FakeCluster cluster = FakeCluster.started(3);
     MetadataResult result =
         cluster.join(
@@ -222,7 +223,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void aFailedReplicaSaysSo() {
+  void reportsAFailedMetadataReplica() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.node(2).group.failed("disk gone");
     CompletableFuture<MetadataResult> future = cluster.node(2).metadata.submit(IDS, 200);
@@ -231,7 +232,7 @@ class CommandSubmitterTest {
   }
 
   @Test
-  void timersAreGoneWhenEverythingIsAnswered() {
+  void cancelsTimersOnCompletion() {
     FakeCluster cluster = FakeCluster.started(3);
     int before = cluster.scheduler.size();
     for (int i = 0; i < 10; i++) {
@@ -240,12 +241,12 @@ class CommandSubmitterTest {
     assertThat(cluster.scheduler.size()).isLessThanOrEqualTo(before);
   }
 
-  /** Given up by the others, a replica hears of no leader any more, or knows the one of before. */
+  /** A removed replica knows no leader, or only a stale one. */
   @Test
-  void withoutALeaderForLongTheOthersAreAskedInTurn() {
+  void triesAllPeersWhenNoLeaderIsKnown() {
     FakeCluster cluster = FakeCluster.started(3);
     AtomicInteger asked = new AtomicInteger();
-    cluster.node(3).metadata.askWithoutLeader(() -> 1 + asked.incrementAndGet() % 2);
+    cluster.node(3).connectedPeers = () -> 1 + asked.incrementAndGet() % 2;
     for (int known : List.of(0, 2)) {
       cluster.node(3).group.leaderChanged(known, 9);
       CompletableFuture<MetadataResult> future = cluster.node(3).metadata.submit(IDS, 10_000);
@@ -263,5 +264,20 @@ class CommandSubmitterTest {
     assertThat(result.getErrorText()).contains("broker 3 still votes");
     assertThat(cluster.node(1).metadata.describe(MetadataRequest.getDefaultInstance()))
         .satisfies(told -> assertThat(told.getBrokers(2).getMetadataVoter()).isTrue());
+  }
+
+  @Test
+  void reportsTheLeadersErrorWhenRetriesRunOut() {
+    FakeCluster cluster = new FakeCluster(3);
+    cluster.elect(1);
+    cluster.join(cluster.node(1).metadata.submit(Commands.register(1), 1000));
+    cluster.join(cluster.node(2).metadata.submit(Commands.register(2), 1000));
+    var create =
+        MetadataCommands.createTopic("orders", new UUID(7, 7), TopicSettings.getDefaultInstance());
+    for (int broker : List.of(1, 2)) {
+      MetadataResult result = cluster.join(cluster.node(broker).metadata.submit(create, 1000));
+      assertError(result, ErrorCode.NOT_READY, Outcome.NOT_DONE);
+      assertThat(result.getErrorText()).startsWith("broker [3] has not registered");
+    }
   }
 }

@@ -21,11 +21,11 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.IntSupplier;
 
 /**
- * Brokers with a metadata group whose log is a list: the test elects, holds back commits, lets
- * brokers lag, cuts forwarding. Everything runs on the test's thread through a {@link
- * ManualScheduler}.
+ * A single-threaded fake cluster whose metadata log is a list. Tests control elections, commits,
+ * lag and forwarding, and advance time with a {@link ManualScheduler}.
  */
 public final class FakeCluster {
 
@@ -35,9 +35,9 @@ public final class FakeCluster {
     UP,
     /** Requests certainly do not arrive. */
     DOWN,
-    /** Requests are executed, the answer is lost with the connection. */
+    /** Requests are executed, and then the connection is lost. */
     LOSES_ANSWERS,
-    /** Requests are executed, no answer ever comes. */
+    /** Requests are executed without a response. */
     SILENT
   }
 
@@ -57,7 +57,8 @@ public final class FakeCluster {
 
   private record Entry(long term, ByteBuffer batch, int proposer, ProposalCallback callback) {}
 
-  public final class Node implements RaftGroup {
+  public final class Node implements RaftGroup, BrokerLiveness {
+    IntSupplier connectedPeers = () -> 0;
     public final LocalBroker self;
     public final MetadataGroup group = new MetadataGroup();
     public final LeaderDirectory leaders;
@@ -74,11 +75,25 @@ public final class FakeCluster {
               self,
               group,
               leaders,
-              b -> nodes.containsKey(b) && !unreachable.contains(b),
+              this,
               FakeCluster.this::forward,
               scheduler,
               () -> new UUID(7, nextTopic++));
-      metadata.giveUpOn(seemDown::contains);
+    }
+
+    @Override
+    public boolean isReachable(int id) {
+      return id == self.id() || (nodes.containsKey(id) && !unreachable.contains(id));
+    }
+
+    @Override
+    public boolean isSuspected(int id) {
+      return id != self.id() && seemDown.contains(id);
+    }
+
+    @Override
+    public int nextConnected() {
+      return connectedPeers.getAsInt();
     }
 
     void catchUp() {
@@ -192,7 +207,7 @@ public final class FakeCluster {
     nodes.values().stream().filter(node -> !node.lagging).forEach(Node::catchUp);
   }
 
-  /** 0 = nobody leads. What is not committed stays in the log and is decided by the next commit. */
+  /** Elects a leader, or none for id 0. Uncommitted entries stay in the log. */
   public void elect(int id) {
     if (leader != 0) {
       Node old = node(leader);
@@ -208,7 +223,7 @@ public final class FakeCluster {
     }
   }
 
-  /** Proposals that are not committed fail; either they are cut from the log or stay in it. */
+  /** Fails the uncommitted proposals, optionally truncating them from the log. */
   public void failProposals(boolean cut) {
     List<Entry> open = new ArrayList<>(log.subList(committed, log.size()));
     for (int i = 0; i < open.size(); i++) {
@@ -239,7 +254,7 @@ public final class FakeCluster {
     };
   }
 
-  /** Turns the clock until the future is complete. */
+  /** Advances the clock until the future completes. */
   public <T> T join(CompletableFuture<T> future) {
     for (int i = 0; i < 100_000 && !future.isDone(); i++) {
       scheduler.advance(1);

@@ -45,7 +45,7 @@ public class FakeMetadata implements MetadataService {
     view = states.size() - 1;
   }
 
-  /** The copy goes on by some entries. */
+  /** Applies some more entries to the local state. */
   void catchUp(int entries) {
     view = Math.min(states.size() - 1, view + entries);
   }

@@ -10,18 +10,17 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * A broker's replicas without Raft: a disk that outlives the process, and the running replicas that
- * do not. Dies before or after any step, and notices at once when a replica that has voted before
- * would start without its data.
+ * Fake replicas with a disk that survives crashes. It can crash around any step, and fails the test
+ * if a former voter starts without its data.
  */
 final class FakeReplicas implements LocalReplicas {
 
-  /** The process dies here. Not an exception that any code could handle. */
+  /** A simulated crash, which production code must not catch. */
   static final class Killed extends Error {
     private static final long serialVersionUID = 1L;
   }
 
-  /** What the disk keeps of one directory. */
+  /** The durable state of a directory. */
   private static final class Directory {
     boolean identity;
     boolean log;
@@ -51,7 +50,7 @@ final class FakeReplicas implements LocalReplicas {
     }
   }
 
-  /** Where a test may also die: around a metadata command. */
+  /** A point at which the process may crash. */
   void commandPoint() {
     point();
   }
@@ -111,7 +110,7 @@ final class FakeReplicas implements LocalReplicas {
   public DirectoryState directory(ReplicaId id) {
     Directory directory = disk.get(id);
     if (directory == null) {
-      // All replicas of a partition have the same place.
+      // All replicas of a partition use the same path.
       return disk.entrySet().stream()
               .anyMatch(e -> e.getKey().groupName().equals(id.groupName()) && e.getValue().identity)
           ? DirectoryState.FOREIGN

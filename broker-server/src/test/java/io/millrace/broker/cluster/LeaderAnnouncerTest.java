@@ -2,6 +2,7 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;
 import java.util.ArrayList;
@@ -34,7 +35,7 @@ class LeaderAnnouncerTest {
   }
 
   @Test
-  void newLeadersGoOutTogetherWithinTenMillis() {
+  void batchesNewLeaders() {
     directory.localStarted(TOPIC, 0, 5);
     scheduler.advance(2);
     directory.localStarted(TOPIC, 1, 6);
@@ -51,7 +52,7 @@ class LeaderAnnouncerTest {
   }
 
   @Test
-  void onlyWhatChangedGoesOutUntilSomethingIsLost() {
+  void sendsIncrementsUntilALeadershipIsLost() {
     directory.localStarted(TOPIC, 0, 5);
     scheduler.advance(10);
     directory.localStarted(TOPIC, 1, 5);
@@ -77,7 +78,7 @@ class LeaderAnnouncerTest {
   }
 
   @Test
-  void everythingIsRepeatedSlowly() {
+  void repeatsTheFullListPeriodically() {
     directory.localStarted(TOPIC, 0, 5);
     scheduler.advance(10);
     sent.clear();
@@ -87,25 +88,25 @@ class LeaderAnnouncerTest {
   }
 
   @Test
-  void aNewPeerGetsEverything() {
+  void sendsTheFullListToANewPeer() {
     directory.localStarted(TOPIC, 0, 5);
     announcer.peerConnected(3);
     assertThat(sent).containsExactly(new Sent(3, directory.localLeaders()));
   }
 
   @Test
-  void whatOthersLeadIsNotAnnounced() {
+  void announcesOnlyLocalLeaders() {
     directory.announced(
         LeaderAnnouncement.newBuilder()
             .setBrokerId(2)
-            .addLed(LeaderDirectory.toMessage(new LeaderDirectory.Key(TOPIC, 4), 5))
+            .addLed(LeaderDirectory.toMessage(new RaftGroupId(TOPIC, 4), 5))
             .build());
     scheduler.advance(10);
     assertThat(sent).isEmpty();
   }
 
   @Test
-  void nothingGoesOutAfterClose() {
+  void sendsNothingAfterClose() {
     directory.localStarted(TOPIC, 0, 5);
     announcer.close();
     directory.localStarted(TOPIC, 1, 5);

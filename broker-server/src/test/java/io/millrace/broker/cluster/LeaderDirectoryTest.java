@@ -3,8 +3,8 @@ package io.millrace.broker.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.cluster.LeaderDirectory.Key;
 import io.millrace.broker.cluster.LeaderDirectory.Leader;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;
 import java.util.List;
@@ -32,7 +32,8 @@ class LeaderDirectoryTest {
         LeaderAnnouncement.newBuilder().setBrokerId(broker).setComplete(complete);
     terms.forEach(
         (partition, term) ->
-            announcement.addLed(LeaderDirectory.toMessage(new Key(TOPIC, partition), term)));
+            announcement.addLed(
+                LeaderDirectory.toMessage(new RaftGroupId(TOPIC, partition), term)));
     return announcement.build();
   }
 
@@ -41,7 +42,7 @@ class LeaderDirectoryTest {
   }
 
   @Test
-  void nothingIsKnownAtFirst() {
+  void startsEmpty() {
     assertThat(leader(0)).isEqualTo(new Leader(0, 0));
   }
 
@@ -62,7 +63,7 @@ class LeaderDirectoryTest {
   }
 
   @Test
-  void aCompleteAnnouncementRemovesWhatIsNotInIt() {
+  void fullAnnouncementRemovesUnlistedPartitions() {
     directory.announced(announcement(2, false, Map.of(0, 5L, 1, 5L)));
     directory.announced(announcement(3, false, Map.of(2, 5L)));
     directory.announced(announcement(2, true, Map.of(1, 5L)));
@@ -80,7 +81,7 @@ class LeaderDirectoryTest {
   }
 
   @Test
-  void aLateAnnouncementOfAnOlderLeaderIsNotBelievedAfterARemoval() {
+  void ignoresAStaleAnnouncementAfterARemoval() {
     directory.announced(announcement(2, false, Map.of(0, 5L)));
     directory.announced(announcement(2, true, Map.of()));
     directory.announced(announcement(3, false, Map.of(0, 4L)));
@@ -126,7 +127,7 @@ class LeaderDirectoryTest {
   }
 
   @Test
-  void announcementsInTheNameOfThisBrokerOrMalformedOnesAreIgnored() {
+  void ignoresMalformedAndSelfAnnouncements() {
     directory.localStarted(TOPIC, 0, 3);
     directory.announced(announcement(1, true, Map.of()));
     directory.announced(announcement(0, false, Map.of(1, 5L)));
@@ -155,24 +156,17 @@ class LeaderDirectoryTest {
   }
 
   @Test
-  void leadersOfABrokerAreListed() {
-    directory.announced(announcement(2, false, Map.of(0, 5L, 2, 5L)));
-    directory.announced(announcement(3, false, Map.of(2, 6L)));
-    assertThat(directory.ledBy(2)).containsExactly(new Key(TOPIC, 0));
-    assertThat(directory.ledBy(3)).containsExactly(new Key(TOPIC, 2));
-  }
-
-  @Test
-  void onlyPartitionsOfThisBrokerAreWithoutALeaderHere() {
+  void listsOnlyLocalLeaderlessPartitions() {
     FakeMetadata metadata = new FakeMetadata();
     for (int id = 1; id <= 3; id++) {
       metadata.commit(Commands.register(id));
     }
     metadata.commit(Commands.create("orders", TOPIC, List.of(1, 2), List.of(2, 3), List.of(3, 1)));
     directory.announced(announcement(3, true, Map.of(2, 5L)));
-    assertThat(directory.withoutLeader(metadata.truth())).containsExactly(new Key(TOPIC, 0));
+    assertThat(directory.withoutLeader(metadata.truth()))
+        .containsExactly(new RaftGroupId(TOPIC, 0));
     directory.announced(announcement(3, true, Map.of()));
     assertThat(directory.withoutLeader(metadata.truth()))
-        .containsExactly(new Key(TOPIC, 0), new Key(TOPIC, 2));
+        .containsExactly(new RaftGroupId(TOPIC, 0), new RaftGroupId(TOPIC, 2));
   }
 }

@@ -95,9 +95,9 @@ class PlacementProperties {
   }
 
   @Example
-  void tooFewBrokersCannotBePlacedOn() {
+  void rejectsTooFewBrokers() {
     assertThatThrownBy(() -> Placement.place(1, 3, brokers(2), List.of(), new Placement.Load()))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessage("3 replicas cannot be placed on 2 brokers and 0 that are down");
+        .hasMessage("cannot place 3 replicas on 2 available and 0 unavailable brokers");
   }
 }

@@ -51,7 +51,7 @@ class ProducerIdsTest {
   }
 
   @Test
-  void withoutALeaderNoIdIsGivenAndLaterRequestsWork() {
+  void failsWithoutALeaderAndRecovers() {
     cluster.elect(0);
     ProducerIds ids = newProducerIds(2);
     CompletableFuture<Long> future = ids.next();

@@ -9,10 +9,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
-/**
- * The process dies at every point of every step, once per run; the next process must come to the
- * target. {@link FakeReplicas} fails the test if a replica that took part ever starts empty.
- */
+/** Crashes at every step in turn and checks that the restarted reconciler converges. */
 class ReconcilerCrashTest {
 
   private static final UUID KEPT = new UUID(7, 1);
@@ -20,7 +17,7 @@ class ReconcilerCrashTest {
   private static final UUID CREATED = new UUID(7, 3);
   private static final UUID NEVER_WAS = new UUID(7, 4);
 
-  /** A broker, its disk and the committed metadata; processes come and go. */
+  /** The state that survives a restart. */
   private static final class Broker {
     final FakeMetadata metadata = new FakeMetadata();
     final FakeReplicas replicas = new FakeReplicas();
@@ -65,13 +62,13 @@ class ReconcilerCrashTest {
   }
 
   @Test
-  void everyPointOfDeathLeadsToTheTarget() {
+  void convergesAfterACrashAtEveryStep() {
     int points = 0;
     boolean died = true;
     while (died) {
       died = runDyingAt(points++);
     }
-    // Creating two, removing two, setting aside one, restarting two, two reports.
+    // Two creations, two deletions, one quarantine, two restarts and two reports.
     assertThat(points).isGreaterThan(25);
   }
 

@@ -16,10 +16,9 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 
 /**
- * Random lives of one broker: topics come and go, the process dies at any point and restarts with
- * an old copy of the metadata, directories get lost, the metadata leader is away. Two things must
- * hold: no replica that took part starts empty ({@link FakeReplicas} checks), no data of a topic
- * that exists is ever deleted or set aside; and in the end the target is reached.
+ * Random topic changes, crashes, stale metadata, lost directories and leader outages. A former
+ * voter must never start empty, live data must never be deleted or quarantined, and the reconciler
+ * must converge.
  */
 class ReconcilerProperties {
 
@@ -87,7 +86,7 @@ class ReconcilerProperties {
       }
     }
 
-    /** An operator's accident while the process is down, or a disk that forgets. */
+    /** Loses a directory while the process is down. */
     void loseOne() {
       List<ReplicaId> all = new ArrayList<>(replicas.directories());
       if (!all.isEmpty()) {
@@ -122,7 +121,7 @@ class ReconcilerProperties {
 
     void assertNoDataIsGone() {
       assertThat(replicas.aside())
-          .as("set aside")
+          .as("quarantined")
           .noneMatch(id -> metadata.truth().topic(id.topicId()) != null);
       for (TopicEntry topic : metadata.truth().topics()) {
         for (int p = 0; p < topic.partitions().size(); p++) {
@@ -171,7 +170,7 @@ class ReconcilerProperties {
   }
 
   @Property(tries = 400)
-  void noReplicaThatTookPartStartsEmptyAndTheTargetIsReached(@ForAll long seed) {
+  void convergesWithoutRestartingAVoterEmpty(@ForAll long seed) {
     Life life = new Life(seed);
     for (int i = 0; i < STEPS; i++) {
       life.step();

@@ -77,9 +77,9 @@ class ReconcilerTest {
     assertThat(reconciler.problems()).isEmpty();
   }
 
-  /** A power cut is over when each replica was looked at, not when there is none to complain. */
+  /** Recovery from power loss must not finish before every replica has been checked. */
   @Test
-  void aStateCountsAsPassedAtTheEndOfItsPass() {
+  void publishesTheStateAfterACompletePass() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     assertThat(reconciler.lastReconciled().index()).isZero();
     long before = metadata.truth().index();
@@ -94,7 +94,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void otherBrokersReplicasAreNoConcern() {
+  void ignoresReplicasOfOtherBrokers() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1), List.of(3)));
     pass();
     pass();
@@ -233,7 +233,7 @@ class ReconcilerTest {
 
   /** Each report would wake the reconciler, which would report again. */
   @Test
-  void aLostReplicaThatLeavesIsNotReportedAgainAndAgain() {
+  void doesNotReportALostLeavingReplica() {
     registerForLostReplicas(4);
     metadata.commit(MetadataCommands.setFeatureLevel(3));
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
@@ -252,9 +252,9 @@ class ReconcilerTest {
     assertThat(metadata.truth().topic(ORDERS).partition(0).removed()).isEmpty();
   }
 
-  /** Of what a broker lost with its directory nobody would ever say that it is gone. */
+  /** A lost replica is never reported as removed. */
   @Test
-  void aDeletedTopicIsForgottenAlsoIfItHadLostReplicas() {
+  void dropsTheTombstoneDespiteLostReplicas() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(2)));
     pass();
     pass();
@@ -265,7 +265,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void aStaleStateThatStillSaysNewCreatesNothing() {
+  void createsNothingFromStaleMetadata() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     int beforeStarted = (int) metadata.truth().index();
     pass();
@@ -287,7 +287,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void aTopicThatIsDeletedAndStillInAStaleStateIsNotTakenForLost() {
+  void doesNotReportLossFromStaleMetadata() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();
@@ -320,7 +320,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void whatIsNotStartedIsShownNoMoreOnceItsTopicIsDeleted() {
+  void clearsProblemsOfADeletedTopic() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     reconciler = newReconciler(new UUID(99, 2));
     pass();
@@ -390,9 +390,9 @@ class ReconcilerTest {
     assertThat(replicas.deletions).isEqualTo(1);
   }
 
-  /** Its group went on without it and was deleted, all while its broker was away. */
+  /** The partition was recovered and then deleted while this broker was down. */
   @Test
-  void ofADeletedTopicAnEarlierReplicaIsRemovedToo() {
+  void deletesRetiredReplicasOfADeletedTopic() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();
@@ -411,7 +411,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void anUnknownTopicIsSetAsideAndKept() {
+  void quarantinesAnUnknownTopic() {
     ReplicaId unknown = new ReplicaId(new UUID(8, 8), 3, 0);
     replicas.plant(unknown);
     pass();
@@ -421,7 +421,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void anUnknownTopicIsLeftAloneWhileTheLocalStateMayBeBehind() {
+  void keepsAnUnknownTopicUntilCaughtUp() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();
@@ -438,7 +438,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void aFailedStartIsRetriedWithGrowingPausesAndShown() {
+  void retriesAFailedStartWithBackoff() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     replicas.startFailures.put(REPLICA, new IOException("disk full"));
@@ -492,7 +492,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void whoLeavesRunsUntilItsGroupLetItGo() {
+  void leavingReplicaRunsUntilRemoved() {
     metadata.commit(Commands.register(4));
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
@@ -507,7 +507,7 @@ class ReconcilerTest {
     assertThat(metadata.truth().topic(ORDERS).partition(0).removed()).isEmpty();
   }
 
-  /** Its directory and its votes belong to the earlier one until that is reported as gone. */
+  /** The directory and hard state belong to the predecessor until it is reported as removed. */
   @Test
   void aLaterReplicaIsNotCreatedBeforeTheEarlierOneIsGone() {
     metadata.commit(Commands.register(4));
@@ -548,7 +548,7 @@ class ReconcilerTest {
   }
 
   @Test
-  void aReplicaWhoseGroupWentOnWithoutItIsKeptAside() {
+  void quarantinesAReplicaDroppedByRecovery() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();
@@ -567,11 +567,9 @@ class ReconcilerTest {
     assertThat(replicas.running()).containsExactly(successor);
   }
 
-  /**
-   * The note of whose it is rotted, so it seems to be that of an earlier replica, which is gone.
-   */
+  /** An unreadable identity file makes the directory look like that of idx 0. */
   @Test
-  void aLaterReplicaIsNotSetAsideForWhatItsDirectoryDoesNotSay() {
+  void keepsASuccessorWithACorruptIdentityFile() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();
@@ -585,7 +583,7 @@ class ReconcilerTest {
         new ReplicaId(ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).idx());
     assertThat(replicas.running()).containsExactly(successor);
 
-    replicas.empty(REPLICA); // As the one directory of the partition is read now.
+    replicas.empty(REPLICA); // The directory is now listed with idx 0.
     for (int i = 0; i < 5; i++) {
       clock.advance(RetryTable.FIRST_PAUSE_MILLIS);
       pass();

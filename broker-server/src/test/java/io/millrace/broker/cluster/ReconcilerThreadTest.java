@@ -7,6 +7,8 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.ControlLoop;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.datadir.LocalBroker;
 import java.time.Duration;
@@ -35,18 +37,18 @@ class ReconcilerThreadTest {
   }
 
   @Test
-  void aMetadataChangeWakesIt() {
+  void metadataChangeTriggersAPass() {
     MetadataGroup group = new MetadataGroup();
     FakeMetadata metadata = new FakeMetadata();
     for (int id = 1; id <= 3; id++) {
       metadata.commit(Commands.register(id));
     }
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
-    try (ReconcilerThread thread =
-        new ReconcilerThread(reconciler(metadata), group, "reconciler-test")) {
+    try (ControlLoop thread =
+        new ControlLoop(TestExecutors.of(2), "reconciler-test", reconciler(metadata)::runPass)) {
+      group.addListener(thread::wake);
       thread.start();
-      // The first pass creates and reports; the second, which starts, comes by this wake-up long
-      // before the slow timer.
+      // The second pass starts the replica. Only a wakeup can trigger it this early.
       await()
           .atMost(Duration.ofMillis(Reconciler.IDLE_MILLIS / 2))
           .until(
@@ -59,8 +61,7 @@ class ReconcilerThreadTest {
   }
 
   @Test
-  void closeEndsAReportThatNobodyAnswers() throws InterruptedException {
-    MetadataGroup group = new MetadataGroup();
+  void stopCancelsAPendingReport() throws InterruptedException {
     CountDownLatch reported = new CountDownLatch(1);
     FakeMetadata committed = new FakeMetadata();
     for (int id = 1; id <= 3; id++) {
@@ -81,18 +82,19 @@ class ReconcilerThreadTest {
             return new CompletableFuture<>();
           }
         };
-    ReconcilerThread thread = new ReconcilerThread(reconciler(silent), group, "reconciler-silent");
+    Reconciler reconciler = reconciler(silent);
+    ControlLoop thread =
+        new ControlLoop(TestExecutors.of(2), "reconciler-silent", reconciler::runPass);
     thread.start();
     assertThat(reported.await(10, TimeUnit.SECONDS)).isTrue();
-    long begin = System.nanoTime();
+    reconciler.stop();
     thread.close();
-    assertThat(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begin)).isLessThan(5000);
     assertThat(threads("reconciler-silent")).isZero();
   }
 
   private static long threads(String name) {
     return Thread.getAllStackTraces().keySet().stream()
-        .filter(thread -> thread.getName().equals(name))
+        .filter(thread -> thread.getName().startsWith(name))
         .count();
   }
 

@@ -88,7 +88,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void withoutLeadersUntilTheDeadlineItIsInProgress() {
+  void returnsInProgressWithoutLeaders() {
     FakeCluster cluster = FakeCluster.started(3);
     CompletableFuture<CreateTopicResponse> future =
         cluster.node(2).metadata.createTopic(create("orders", 3, 3));
@@ -104,14 +104,17 @@ class TopicAdminTest {
   }
 
   @Test
-  void aTopicThatTheAnsweringBrokerHasNotSeenYetIsInProgress() {
+  void returnsInProgressOnALaggingBroker() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.node(2).lagging = true;
     CompletableFuture<CreateTopicResponse> future =
         cluster.node(2).metadata.createTopic(create("orders", 1, 3));
     cluster.scheduler.advance(10_000);
     assertError(
-        future.join().getContext().getError(), ErrorCode.IN_PROGRESS, "orders", "metadata only");
+        future.join().getContext().getError(),
+        ErrorCode.IN_PROGRESS,
+        "orders",
+        "not applied the change");
   }
 
   @Test
@@ -122,12 +125,12 @@ class TopicAdminTest {
     cluster.scheduler.advance(10);
     cluster.join(cluster.node(3).metadata.deleteTopic(delete("orders")));
     assertError(
-        cluster.join(future).getContext().getError(), ErrorCode.UNKNOWN_TOPIC, "deleted again");
+        cluster.join(future).getContext().getError(), ErrorCode.UNKNOWN_TOPIC, "and then deleted");
   }
 
-  /** As when a frame was held up by the network, or by a broker that was paused. */
+  /** The network or a paused broker can delay a request. */
   @Test
-  void aLateRequestDoesNotHitTheNextTopicOfThatName() {
+  void delayedRequestSparesARecreatedTopic() {
     FakeCluster cluster = FakeCluster.started(3);
     ClusterMetadata metadata = cluster.node(2).metadata;
     TopicInfo first = created(cluster, "orders", 1);
@@ -146,7 +149,7 @@ class TopicAdminTest {
     assertError(
         cluster.join(metadata.alterTopic(alter)).getContext().getError(),
         ErrorCode.UNKNOWN_TOPIC,
-        "another one has its name");
+        "recreated with another id");
 
     TopicEntry left = cluster.node(1).group.state().topic("orders");
     assertThat(Uuids.toBytes(left.id())).isEqualTo(second.getId());
@@ -201,9 +204,9 @@ class TopicAdminTest {
     assertThat(cluster.node(1).group.state().topics()).isEmpty();
   }
 
-  /** Else no topic could be made while one of three brokers is down. */
+  /** Otherwise no topic could be created while one of three brokers is down. */
   @Test
-  void aBrokerThatIsDownGetsTheReplicaThatNobodyElseCanHaveAndLeadsNothing() {
+  void usesADownBrokerOnlyAsAFollower() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.unreachable.add(3);
     cluster.node(1).metadata.createTopic(create("a", 6, 3));
@@ -221,7 +224,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void whileBrokersStillComeNoTopicGetsFewerReplicas() {
+  void waitsForUnregisteredInitialVoters() {
     FakeCluster cluster = new FakeCluster(3);
     cluster.elect(1);
     FakeCluster.Node first = cluster.node(1);
@@ -233,8 +236,6 @@ class TopicAdminTest {
     assertError(
         cluster.join(first.metadata.createTopic(create("a", 1, 3))).getContext().getError(),
         ErrorCode.NOT_READY,
-        "replicas 3",
-        "1 are registered",
         "[2, 3] has not registered");
     assertError(
         cluster.join(first.metadata.createTopic(create("a", 1, 5))).getContext().getError(),
@@ -263,7 +264,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void aTakenNameIsRefusedWithAndWithoutContactToAMajority() {
+  void rejectsADuplicateNameWithOrWithoutALease() {
     FakeCluster cluster = FakeCluster.started(3);
     created(cluster, "orders", 1);
     int before = cluster.committed();
@@ -302,7 +303,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void anUnknownOutcomeIsFollowedInTheLocalState() {
+  void resolvesAnUnknownOutcomeFromLocalState() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.link = FakeCluster.Link.LOSES_ANSWERS;
     CompletableFuture<CreateTopicResponse> future =
@@ -321,12 +322,13 @@ class TopicAdminTest {
     cluster.scheduler.advance(10);
     cluster.failProposals(true);
     cluster.scheduler.advance(10_000);
-    assertError(future.join().getContext().getError(), ErrorCode.OUTCOME_UNKNOWN, "may or may not");
+    assertError(
+        future.join().getContext().getError(), ErrorCode.OUTCOME_UNKNOWN, "may have been applied");
   }
 
-  /** As one that is cut off: others know the leader. */
+  /** The broker may be isolated while others know the leader. */
   @Test
-  void aBrokerWithoutALeaderToAskSendsTheClientOnSoon() {
+  void redirectsTheClientWithoutALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.seemDown.add(1);
     CompletableFuture<CreateTopicResponse> created =
@@ -340,8 +342,8 @@ class TopicAdminTest {
         created.join().getContext().getError(),
         ErrorCode.NO_METADATA_LEADER,
         "broker 2",
-        "broker 1, which led the metadata group, does not answer",
-        "ask another broker");
+        "broker 1, is not responding",
+        "try another broker");
     assertError(deleted.join().getContext().getError(), ErrorCode.NO_METADATA_LEADER, "broker 2");
     cluster.seemDown.clear();
     cluster.scheduler.advance(20_000);
@@ -349,7 +351,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void aBrokerThatSeemsDownGetsReplicasOnlyWhereOthersAreTooFew() {
+  void avoidsSuspectedBrokersIfPossible() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.seemDown.add(3);
     cluster.node(1).metadata.createTopic(create("single", 12, 1));
@@ -365,7 +367,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void anElectionIsWaitedFor() {
+  void waitsForAnElection() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);
     CompletableFuture<CreateTopicResponse> future =
@@ -378,7 +380,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void anUnknownOutcomeIsNotFollowedToTheDeadline() {
+  void boundsTheWaitForAnUnknownOutcome() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.holdCommits = true;
     CompletableFuture<CreateTopicResponse> future =
@@ -388,7 +390,8 @@ class TopicAdminTest {
     cluster.scheduler.advance(4900);
     assertThat(future).isNotDone();
     cluster.scheduler.advance(200);
-    assertError(future.join().getContext().getError(), ErrorCode.OUTCOME_UNKNOWN, "may or may not");
+    assertError(
+        future.join().getContext().getError(), ErrorCode.OUTCOME_UNKNOWN, "may have been applied");
   }
 
   @Test
@@ -401,7 +404,7 @@ class TopicAdminTest {
         cluster.node(1).metadata.deleteTopic(delete("nothing"));
     cluster.scheduler.advance(9_501);
     assertError(
-        future.join().getContext().getError(), ErrorCode.REQUEST_TIMEOUT, "may still happen");
+        future.join().getContext().getError(), ErrorCode.REQUEST_TIMEOUT, "may still be applied");
     assertError(deleted.join().getContext().getError(), ErrorCode.UNKNOWN_TOPIC, "nothing");
   }
 
@@ -425,7 +428,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void deletingAtABrokerThatLagsIsDoneAllTheSame() {
+  void deleteSucceedsOnALaggingBroker() {
     FakeCluster cluster = FakeCluster.started(3);
     created(cluster, "orders", 1);
     cluster.node(3).lagging = true;
@@ -451,7 +454,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void describesBrokersTopicsAndWhatIsUnknown() {
+  void describesBrokersAndTopics() {
     FakeCluster cluster = FakeCluster.started(3);
     created(cluster, "orders", 1);
     created(cluster, "events", 1);
@@ -484,7 +487,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void onlyABrokerThatHearsTheMetadataLeaderSaysThatATopicDoesNotExist() {
+  void reportsUnknownTopicOnlyWithLeaderContact() {
     FakeCluster cluster = FakeCluster.started(3);
     created(cluster, "orders", 1);
     assertThat(errorsOf(cluster, 1)).containsExactly(ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC);
@@ -502,7 +505,7 @@ class TopicAdminTest {
     assertThat(errorsOf(cluster, 2)).containsExactly(ErrorCode.NONE, ErrorCode.NOT_READY);
   }
 
-  /** What a broker says of a topic that exists and of one that does not. */
+  /** Returns the error codes for an existing and a missing topic. */
   private static List<ErrorCode> errorsOf(FakeCluster cluster, int broker) {
     MetadataRequest request =
         MetadataRequest.newBuilder().addTopics("orders").addTopics("nothing").build();
@@ -512,7 +515,7 @@ class TopicAdminTest {
   }
 
   @Test
-  void aBrokerThatIsBehindWhatTheClientSawDoesNotAnswer() {
+  void rejectsAClientThatHasSeenNewerMetadata() {
     FakeCluster cluster = FakeCluster.started(3);
     long index = cluster.node(2).group.state().index();
     MetadataRequest request =

@@ -24,15 +24,14 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The connections to a broker that is there. */
 @Timeout(60)
 class PeerNetworkTest {
 
   private static final LocalBroker OTHER = new LocalBroker("shop", 1, new UUID(1, 2));
 
-  /** As a firewall does that has forgotten it: the connection stays open, and is dead. */
+  /** Simulates a firewall that silently drops an open connection. */
   @Test
-  void aDataConnectionOnWhichNothingComesBackIsOpenedAnew() throws Exception {
+  void reopensASilentDataConnection() throws Exception {
     PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
     // Each of the two connections once, and the one for data once more.
     CountDownLatch opened = new CountDownLatch(3);
@@ -54,8 +53,8 @@ class PeerNetworkTest {
           server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
       try (PeerNetwork network =
           new PeerNetwork(
-              new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false),
-              id -> address,
+              new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
+              (id, attempt) -> address,
               (id, incarnation) -> null,
               credentials,
               loops,

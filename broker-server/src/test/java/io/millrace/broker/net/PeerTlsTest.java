@@ -48,7 +48,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Which connections a broker takes when TLS is configured for the brokers. */
+/** Tests which connections a broker accepts when peer TLS is enabled. */
 @Timeout(60)
 class PeerTlsTest {
 
@@ -146,7 +146,7 @@ class PeerTlsTest {
   }
 
   @Test
-  void aBrokerWithItsCertificateAndTheSecretIsServedOnThePeersThreads() throws Exception {
+  void servesAnAuthenticatedPeerOnPeerThreads() throws Exception {
     byte[] payload = new byte[3 << 20];
     new Random(5).nextBytes(payload);
     try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
@@ -169,7 +169,7 @@ class PeerTlsTest {
   }
 
   @Test
-  void theSecretIsAskedForInsideTlsToo() throws Exception {
+  void requiresTheSecretOverTls() throws Exception {
     try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
       assertThat(broker.peerHello("shop", 2, ClusterSecret.random()).error().getText())
           .startsWith("who came as broker 2 does not know the secret of this cluster");
@@ -185,7 +185,7 @@ class PeerTlsTest {
       assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(rejected.error().getText())
           .isEqualTo(
-              "broker 3: the certificate names [broker-2], not broker-3; make one that does");
+              "broker 3: the certificate names [broker-2], not broker-3; issue one with that name");
       assertThat(broker.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
@@ -211,7 +211,7 @@ class PeerTlsTest {
   @Test
   void withoutACertificateOrWithAForeignOneTheHandshakeFails() throws Exception {
     for (KeyManager[] keys : List.of(new KeyManager[0], foreign.keyManagers("broker-2"))) {
-      // With TLS 1.3 the refusal reaches the client behind its own part of the handshake.
+      // In TLS 1.3, the rejection arrives after the client has finished its handshake.
       assertThatThrownBy(
               () -> {
                 try (RawClient stranger = tlsClient(keys)) {
@@ -226,7 +226,7 @@ class PeerTlsTest {
   }
 
   @Test
-  void whatOnlyBeginsLikeTlsIsClosedAndCheap() throws Exception {
+  void closesMalformedTlsWithBoundedMemory() throws Exception {
     byte[] garbage = new byte[1_000];
     new Random(6).nextBytes(garbage);
     garbage[0] = PeerTls.FIRST_BYTE;
@@ -246,12 +246,12 @@ class PeerTlsTest {
   }
 
   @Test
-  void filesThatAreNoUseAreNamedInOneLine() throws Exception {
+  void namesInvalidFiles() throws Exception {
     assertThatThrownBy(() -> PeerTls.load(own, 7))
         .isInstanceOf(IOException.class)
         .hasMessage(
             own.certificate()
-                + ": the certificate names [broker-1], not broker-7; make one that does");
+                + ": the certificate names [broker-1], not broker-7; issue one with that name");
     Path text = Files.writeString(dir.resolve("text.pem"), "no certificate");
     assertThatThrownBy(() -> PeerTls.load(new PeerTlsFiles(text, own.key(), own.trust()), 1))
         .isInstanceOf(IOException.class)
@@ -260,6 +260,6 @@ class PeerTlsTest {
         .hasMessageStartingWith(text.toString());
     assertThatThrownBy(
             () -> PeerTls.load(new PeerTlsFiles(own.certificate(), text, own.trust()), 1))
-        .hasMessageStartingWith(text + " is no private key for " + own.certificate());
+        .hasMessageStartingWith(text + " is not a private key for " + own.certificate());
   }
 }

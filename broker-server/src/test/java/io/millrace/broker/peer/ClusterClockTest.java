@@ -19,7 +19,7 @@ class ClusterClockTest {
   }
 
   @Test
-  void aClockThatTheMajorityContradictsIsNotGoneBy() {
+  void followsTheMedianWhenTheLocalClockIsWrong() {
     clock.updatePeer(2, own + 3);
     clock.updatePeer(3, own - MINUTE);
     assertThat(clock.millis()).isEqualTo(own);
@@ -49,7 +49,7 @@ class ClusterClockTest {
   }
 
   @Test
-  void ofTwoTheEarlierCounts() {
+  void usesTheEarlierOfTwoClocks() {
     clock.updatePeer(2, own - YEAR);
     assertThat(clock.millis()).isEqualTo(own - YEAR);
     clock.updatePeer(2, own + YEAR);
@@ -57,7 +57,7 @@ class ClusterClockTest {
   }
 
   @Test
-  void nothingIsOldAfterAStartUntilAnotherClockIsHeardOrNobodyComes() {
+  void retentionWaitsForAPeerClockAtStartup() {
     assertThat(clock.millisForAge(MINUTE)).as("the only broker").isEqualTo(own);
     clock.awaitOthers();
     assertThat(clock.millisForAge(MINUTE)).isZero();
@@ -69,14 +69,14 @@ class ClusterClockTest {
   }
 
   @Test
-  void aClockThatWasWrongAtTheStartMakesNothingOldWhenTheOthersCome() {
+  void wrongClockAtStartupExpiresNothing() {
     clock.awaitOthers();
     clock.updatePeer(2, own - YEAR);
     assertThat(clock.millisForAge(MINUTE)).isEqualTo(own - YEAR);
   }
 
   @Test
-  void aStepThatNobodyContradictsMakesNothingOlderUntilTheAgeHasPassed() {
+  void forwardJumpDoesNotExpireRecords() {
     pass(YEAR);
     own += 10 * MINUTE;
     assertThat(clock.millis()).isEqualTo(own);

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 class ContainedHandlerTest {
   private static final PeerRequestException LOST = PeerRequestException.lost("lost");
 
-  /** Throws what it is told, after it has noted the call. */
+  /** Records each call and then throws the configured exception. */
   private static final class Throwing implements PeerNetwork.ResponseHandler {
     final List<String> calls = new ArrayList<>();
     Throwable thrown;
@@ -43,7 +43,7 @@ class ContainedHandlerTest {
   private final ContainedHandler contained = new ContainedHandler(2, handler);
 
   @Test
-  void passesCallsOn() {
+  void delegatesCalls() {
     contained.onResponse(null);
     contained.onFailure(LOST);
 
@@ -51,7 +51,7 @@ class ContainedHandlerTest {
   }
 
   @Test
-  void anAskerThatHasStoppedDoesNoHarm() {
+  void toleratesAStoppedRequester() {
     handler.thrown = new RejectedExecutionException("shut down");
 
     assertThatCode(() -> contained.onResponse(null)).doesNotThrowAnyException();
@@ -59,7 +59,7 @@ class ContainedHandlerTest {
   }
 
   @Test
-  void aFaultOfAHandlerStaysItsOwn() {
+  void containsHandlerExceptions() {
     handler.thrown = new IllegalStateException("a fault");
 
     assertThatCode(() -> contained.onResponse(null)).doesNotThrowAnyException();
@@ -67,7 +67,7 @@ class ContainedHandlerTest {
   }
 
   @Test
-  void errorsOfTheJvmGoOn() {
+  void propagatesErrors() {
     handler.thrown = new OutOfMemoryError("as told");
 
     assertThatThrownBy(() -> contained.onResponse(null)).isInstanceOf(OutOfMemoryError.class);

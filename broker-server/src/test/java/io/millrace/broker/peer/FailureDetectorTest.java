@@ -9,11 +9,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class FailureDetectorTest {
 
-  /** After so many without a life sign a broker is down. */
+  /** Number of silent ticks after which a broker is down. */
   private static final int SILENT_TICKS =
       (int) (FailureDetector.SILENCE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
 
@@ -38,18 +39,23 @@ class FailureDetectorTest {
               reconnected.add(brokerId);
             }
           },
-          () -> nowNanos,
-          new FailureDetector.Listener() {
-            @Override
-            public void down(int brokerId, String reason) {
-              events.add("down " + brokerId + ": " + reason);
-            }
+          () -> nowNanos);
 
-            @Override
-            public void up(int brokerId) {
-              events.add("up " + brokerId);
-            }
-          });
+  @BeforeEach
+  void listen() {
+    detector.setListener(
+        new FailureDetector.Listener() {
+          @Override
+          public void down(int brokerId, String reason) {
+            events.add("down " + brokerId + ": " + reason);
+          }
+
+          @Override
+          public void up(int brokerId) {
+            events.add("up " + brokerId);
+          }
+        });
+  }
 
   private void record(int brokerId, long life, long sentNanos, long seenLife, long seenNanos) {
     pinged.add(brokerId);
@@ -80,7 +86,7 @@ class FailureDetectorTest {
   }
 
   @Test
-  void aBrokerThatAnswersStaysUp() {
+  void responsiveBrokerStaysUp() {
     connected(2, 3);
     assertThat(events).containsExactly("up 2", "up 3");
     events.clear();
@@ -90,7 +96,7 @@ class FailureDetectorTest {
   }
 
   @Test
-  void connectionsOnWhichNoPingGetsThroughAreOpenedAnew() {
+  void reconnectsWhenPingsAreNotAcknowledged() {
     connected(2, 3);
     int staleTicks = (int) (FailureDetector.STALE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
     for (int i = 0; i < staleTicks - 1; i++) {
@@ -100,7 +106,7 @@ class FailureDetectorTest {
       detector.pinged(3, 7, nowNanos, ownLife, sentNanos);
     }
     assertThat(reconnected).isEmpty();
-    // Broker 2 is heard all the time: but it hears nothing, and 3 does.
+    // Broker 2 sends but receives nothing. Broker 3 is healthy.
     ticks(1);
     assertThat(reconnected).containsExactly(2);
     ticks(staleTicks - 2);
@@ -108,7 +114,7 @@ class FailureDetectorTest {
     ticks(2);
     assertThat(reconnected).containsExactlyInAnyOrder(2, 3, 2);
 
-    // New connections are given their time, and so are all after a pause of this process.
+    // The timeout restarts after a reconnect and after a local pause.
     detector.connected(2);
     detector.pinged(2, 8, 1, ownLife, nowNanos - TimeUnit.MINUTES.toNanos(1));
     reconnected.clear();
@@ -129,11 +135,11 @@ class FailureDetectorTest {
     ticks(SILENT_TICKS - 1);
     assertThat(events).isEmpty();
     ticks(30);
-    assertThat(events).containsExactly("down 2: nothing came from it for 800 ms");
+    assertThat(events).containsExactly("down 2: silent for 800 ms");
   }
 
   @Test
-  void anyRequestOfItCountsAsALifeSign() {
+  void anyMessageProvesLiveness() {
     connected(2);
     events.clear();
     answering.remove(2);
@@ -152,7 +158,7 @@ class FailureDetectorTest {
     ticks(20);
     answering.add(2);
     ticks(2);
-    assertThat(events).containsExactly("down 2: nothing came from it for 800 ms", "up 2");
+    assertThat(events).containsExactly("down 2: silent for 800 ms", "up 2");
   }
 
   @Test
@@ -163,16 +169,16 @@ class FailureDetectorTest {
     detector.refused(2);
     detector.refused(2);
     answering.remove(2);
-    ticks(5); // It was heard shortly before it went; that is no life sign.
-    assertThat(events).containsExactly("down 2: its address refuses connections");
+    ticks(5); // A message from before the failure does not count.
+    assertThat(events).containsExactly("down 2: connection refused");
     passMillis(30);
     connected(2);
     ticks(5);
-    assertThat(events).containsExactly("down 2: its address refuses connections", "up 2");
+    assertThat(events).containsExactly("down 2: connection refused", "up 2");
   }
 
   @Test
-  void theTimeUpBeginsAnewAfterEachBreak() {
+  void uptimeRestartsAfterAnOutage() {
     assertThat(detector.upMillis(2)).isEqualTo(-1);
     assertThat(detector.isDown(2)).isFalse();
     connected(2);
@@ -192,7 +198,7 @@ class FailureDetectorTest {
   }
 
   @Test
-  void nobodyWaitsForABrokerThatWasNeverThere() {
+  void neverConnectedBrokerIsNotSuspected() {
     detector.refused(2);
     ticks(50);
     assertThat(events).isEmpty();
@@ -201,7 +207,7 @@ class FailureDetectorTest {
   }
 
   @Test
-  void afterAPauseOfThisProcessTheOthersAreGivenTimeAgain() {
+  void localPauseRestartsTimeouts() {
     connected(2, 3);
     events.clear();
     ticks(5);
@@ -211,7 +217,7 @@ class FailureDetectorTest {
     assertThat(events).isEmpty();
     answering.add(2);
     ticks(5);
-    assertThat(events).containsExactly("down 3: nothing came from it for 800 ms");
+    assertThat(events).containsExactly("down 3: silent for 800 ms");
   }
 
   @Test
@@ -222,11 +228,11 @@ class FailureDetectorTest {
     ticks(10);
     passMillis(60_000);
     ticks(3);
-    assertThat(events).containsExactly("down 2: nothing came from it for 800 ms");
+    assertThat(events).containsExactly("down 2: silent for 800 ms");
   }
 
   @Test
-  void closedItSaysNothing() {
+  void reportsNothingAfterClose() {
     connected(2);
     events.clear();
     answering.clear();
@@ -237,9 +243,9 @@ class FailureDetectorTest {
   }
 
   @Test
-  void contactIsCountedFromTheSendingOfAnAnsweredPing() {
+  void contactIsMeasuredFromPingSendTime() {
     connected(2);
-    assertThat(detector.hasContact(2)).isFalse(); // Heard, but no ping was answered.
+    assertThat(detector.hasContact(2)).isFalse(); // Messages arrive, but no ping is acknowledged.
     ticks(1);
     long sentNanos = nowNanos;
     passMillis(200);
@@ -263,9 +269,9 @@ class FailureDetectorTest {
     assertThat(detector.hasContact(2)).isFalse();
   }
 
-  /** It may have seen pings of the process that was here before; those prove nothing. */
+  /** The peer may be acknowledging pings from before this broker restarted. */
   @Test
-  void onlyPingsOfThisLifeCount() {
+  void ignoresAcksForAnEarlierProcess() {
     connected(2);
     ticks(1);
     detector.pinged(2, 9, 1000, ownLife + 1, nowNanos);
@@ -275,14 +281,14 @@ class FailureDetectorTest {
   }
 
   @Test
-  void newsOfThisBrokerDoNotWaitForTheNextTick() {
+  void pingNowSendsImmediately() {
     connected(2, 3);
     detector.pingNow();
     assertThat(pinged).containsExactlyInAnyOrder(2, 3);
   }
 
   @Test
-  void aPingCarriesTheNewestOneOfTheOther() {
+  void pingAcknowledgesTheLatestPeerPing() {
     connected(2);
     ticks(1);
     assertThat(lastSeen.get(2)).containsExactly(0L, 0L);
@@ -290,7 +296,7 @@ class FailureDetectorTest {
     detector.pinged(2, 9, 4000, 0, 0);
     ticks(1);
     assertThat(lastSeen.get(2)).containsExactly(9L, 5000L);
-    detector.pinged(2, 10, 30, 0, 0); // Started anew, perhaps on another machine.
+    detector.pinged(2, 10, 30, 0, 0); // The peer restarted, possibly with a different clock.
     ticks(1);
     assertThat(lastSeen.get(2)).containsExactly(10L, 30L);
   }

@@ -8,7 +8,6 @@ class KeepAliveTest {
 
   private boolean ready = true;
   private boolean answers = true;
-  private boolean memoryIsMissing;
   private long responses;
   private int asked;
   private int reopened;
@@ -16,9 +15,7 @@ class KeepAliveTest {
       new KeepAlive(2, () -> ready, () -> responses, this::ask, () -> reopened++);
 
   private void ask() {
-    if (memoryIsMissing) {
-      throw new OutOfMemoryError("simulated");
-    }
+
     asked++;
     if (answers) {
       responses++;
@@ -32,14 +29,14 @@ class KeepAliveTest {
   }
 
   @Test
-  void aConnectionThatAnswersStaysOpenAndIsNeverIdle() {
+  void keepsAResponsiveConnection() {
     ticks(20);
     assertThat(asked).isEqualTo(20);
     assertThat(reopened).isZero();
   }
 
   @Test
-  void aSilentConnectionIsOpenedAnewAndGivenTimeAgain() {
+  void reopensASilentConnection() {
     ticks(5);
     answers = false;
     ticks(KeepAlive.SILENT_TICKS);
@@ -52,7 +49,7 @@ class KeepAliveTest {
     assertThat(reopened).isEqualTo(2);
   }
 
-  /** Answers to entries, for instance, on a connection so busy that this one's wait. */
+  /** On a busy connection, append responses can delay the probe's response. */
   @Test
   void anyResponseCounts() {
     answers = false;
@@ -64,17 +61,7 @@ class KeepAliveTest {
   }
 
   @Test
-  void whatCouldNotBeAskedIsNoSilenceAndEndsNothing() {
-    memoryIsMissing = true;
-    ticks(KeepAlive.SILENT_TICKS + 1);
-    assertThat(reopened).isZero();
-    memoryIsMissing = false;
-    ticks(1);
-    assertThat(asked).isEqualTo(1);
-  }
-
-  @Test
-  void nothingIsAskedWithoutAConnection() {
+  void doesNotProbeWhileDisconnected() {
     answers = false;
     ticks(KeepAlive.SILENT_TICKS);
     ready = false;

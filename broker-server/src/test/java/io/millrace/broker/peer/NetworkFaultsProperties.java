@@ -34,7 +34,7 @@ class NetworkFaultsProperties {
 
   /** Each direction of each link is decided by its own flow alone. */
   @Property
-  void aMessageMeetsTheFaultsOfItsDirectionAndPeer(
+  void appliesFaultsByDirectionAndPeer(
       @ForAll("flows") Flow to, @ForAll("flows") Flow from, @ForAll long seed) {
     NetworkFaults faults = new NetworkFaults(new Random(seed)::nextDouble);
     faults.set(2, new Link(to, from));
@@ -70,7 +70,8 @@ class NetworkFaultsProperties {
   }
 
   @Property(tries = 50)
-  void theStatedShareIsLost(@ForAll @DoubleRange(max = 100) double percent, @ForAll long seed) {
+  void dropsTheConfiguredPercentage(
+      @ForAll @DoubleRange(max = 100) double percent, @ForAll long seed) {
     NetworkFaults faults = new NetworkFaults(new Random(seed)::nextDouble);
     Flow lossy = new Flow(false, 0, 0, percent);
     faults.set(2, new Link(lossy, Flow.HEALTHY));
@@ -102,7 +103,7 @@ class NetworkFaultsProperties {
   }
 
   @Example
-  void whatIsReplacedIsGone() {
+  void replaceClearsOtherFaults() {
     NetworkFaults faults = new NetworkFaults();
     faults.isolateFrom(2);
     faults.isolateFrom(3);
@@ -110,11 +111,11 @@ class NetworkFaultsProperties {
     assertThatIsSound(faults, 2);
     assertThat(faults.dropsTo(3)).isTrue();
     assertThat(faults.dropsFrom(3)).isFalse();
-    assertThat(faults).hasToString("to broker 3: dropped, from it: sound");
+    assertThat(faults).hasToString("to broker 3: dropped, from it: healthy");
   }
 
   @Example
-  void aBrokerThatEndsIsCutOffFromWhoComesLaterToo() {
+  void isolationCoversFuturePeers() {
     NetworkFaults faults = new NetworkFaults();
     faults.isolateFromAll();
     assertThat(faults.dropsTo(17)).isTrue();

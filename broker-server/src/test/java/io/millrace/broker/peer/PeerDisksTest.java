@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Test;
 class PeerDisksTest {
 
   @Test
-  void whatABrokerSaidLastStays() {
+  void keepsTheLatestReport() {
     PeerDisks disks = new PeerDisks();
     disks.update(2, false, false);
     assertThat(disks.low()).isEmpty();
@@ -24,7 +24,7 @@ class PeerDisksTest {
   }
 
   @Test
-  void theOwnDiskIsAskedWheneverAPingIsMade() {
+  void readsLocalHealthOnDemand() {
     PeerDisks disks = new PeerDisks();
     assertThat(disks.ownIsLow()).isFalse();
     AtomicBoolean low = new AtomicBoolean(true);

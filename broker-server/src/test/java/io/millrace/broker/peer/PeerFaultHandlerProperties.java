@@ -33,7 +33,7 @@ class PeerFaultHandlerProperties {
 
   private static final int PEER = 2;
 
-  /** A channel with the handler, and what was put in and came out of it. */
+  /** A channel that records its input and output. */
   private static final class Fixture {
     final NetworkFaults faults;
     final EmbeddedChannel channel;
@@ -118,7 +118,7 @@ class PeerFaultHandlerProperties {
         .ofMaxSize(80);
   }
 
-  /** Nothing is overtaken, nothing comes twice, and what is not lost comes in time. */
+  /** Messages that are not dropped arrive once, in order and on time. */
   @Property
   void orderIsKeptWhateverTheFaults(@ForAll("scripts") List<Step> script, @ForAll long seed) {
     Fixture fixture = new Fixture(seed);
@@ -145,7 +145,7 @@ class PeerFaultHandlerProperties {
     if (!lossy) {
       assertThat(fixture.arrived).isEqualTo(in);
     }
-    // What is lost on its way out is lost before it gets here.
+    // Outbound messages are dropped before they reach the handler.
     assertThat(fixture.left).isEqualTo(out);
     assertThat(fixture.writes).allMatch(ChannelFuture::isSuccess);
     assertThat(fixture.all).allMatch(message -> message.refCnt() == 0);
@@ -153,8 +153,7 @@ class PeerFaultHandlerProperties {
   }
 
   @Property
-  void whatIsLateWhenTheConnectionClosesIsReleased(
-      @ForAll("scripts") List<Step> script, @ForAll long seed) {
+  void releasesDelayedMessagesOnClose(@ForAll("scripts") List<Step> script, @ForAll long seed) {
     Fixture fixture = new Fixture(seed);
     fixture.faults.set(PEER, new Link(new Flow(false, 1000, 0, 0), new Flow(false, 1000, 0, 0)));
     int written = 0;
@@ -210,7 +209,7 @@ class PeerFaultHandlerProperties {
   }
 
   @Example
-  void onlyTheCutDirectionIsCut() {
+  void blocksOnlyOneDirection() {
     Fixture fixture = new Fixture(1);
     fixture.faults.set(PEER, new Link(Flow.HEALTHY, Flow.BLOCKED));
     fixture.arrive();
@@ -220,16 +219,16 @@ class PeerFaultHandlerProperties {
     assertThat(fixture.all).allMatch(message -> message.refCnt() == 0);
   }
 
-  /** Before the handshake only its own words say who is there. */
+  /** Before authentication, only PEER_HELLO identifies the peer. */
   @Example
-  void theHandshakeOfACutOffBrokerIsSwallowed() {
+  void dropsTheHandshakeOfABlockedPeer() {
     NetworkFaults faults = new NetworkFaults();
     faults.isolateFrom(PEER);
     EmbeddedChannel channel =
         new EmbeddedChannel(new FrameDecoder(() -> 1 << 16), new PeerFaultHandler(faults, () -> 0));
     channel.writeInbound(hello(PEER));
     assertThat(channel.<Object>readInbound()).isNull();
-    // Whatever follows on that connection is its own.
+    // Later messages are attributed to the same peer.
     channel.writeInbound(frame(ApiKind.RAFT));
     assertThat(channel.<Object>readInbound()).isNull();
     faults.heal();
@@ -241,7 +240,7 @@ class PeerFaultHandlerProperties {
   }
 
   @Example
-  void clientsAndOtherBrokersAreNotConcerned() {
+  void leavesOtherConnectionsUnaffected() {
     NetworkFaults faults = new NetworkFaults();
     faults.isolateFrom(PEER);
     for (ByteBuf request : List.of(frame(ApiKind.METADATA), hello(3))) {

@@ -37,7 +37,7 @@ class LocalRaftGroupsTest {
   /** Without the extra entry, a membership change in an idle group can stall forever. */
   @Test
   void nudgeAppendsEntry() throws Exception {
-    Map<LeaderDirectory.Key, Partition> serving = new ConcurrentHashMap<>();
+    Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
     PartitionFactory machines =
         new PartitionFactory(
             ID,
@@ -56,7 +56,7 @@ class LocalRaftGroupsTest {
         new LocalRaftGroups(
             1,
             null,
-            (topicId, partition) -> serving.get(new LeaderDirectory.Key(topicId, partition)),
+            (topicId, partition) -> serving.get(new RaftGroupId(topicId, partition)),
             null,
             null,
             broker -> true);

@@ -18,14 +18,14 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The secret's file, and what a broker says that starts without it. */
+/** Tests the secret file and the startup errors without it. */
 @Timeout(60)
 class ClusterSecretFileTest {
 
   @TempDir Path dir;
 
   @Test
-  void isMadeOnceForItsOwnerOnly() throws IOException {
+  void createsAnOwnerOnlyFileOnce() throws IOException {
     Path file = dir.resolve("new/cluster.secret");
     assertThat(ClusterSecretFile.createIfMissing(file)).isTrue();
     String text = Files.readString(file);
@@ -49,20 +49,21 @@ class ClusterSecretFileTest {
     assertThatThrownBy(() -> ClusterSecretFile.read(file))
         .isInstanceOf(ConfigException.class)
         .hasMessage(
-            file + " has the mode rw-r-----, so others than its owner may use it; chmod 600 it");
+            file + " has mode rw-r----- and is accessible to other users; run chmod 600 on it");
     assertThatThrownBy(() -> ClusterSecretFile.createIfMissing(file))
         .isInstanceOf(ConfigException.class);
   }
 
   @Test
-  void aDamagedFileIsRefusedAndNotReplaced() throws IOException {
+  void rejectsAndKeepsACorruptFile() throws IOException {
     Path file = dir.resolve("cluster.secret");
     Files.createFile(
         file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
     Files.writeString(file, "0123");
     assertThatThrownBy(() -> ClusterSecretFile.createIfMissing(file))
         .isInstanceOf(ConfigException.class)
-        .hasMessageStartingWith(file + ": a cluster secret is one line of 64 hexadecimal digits")
+        .hasMessageStartingWith(
+            file + ": a cluster secret must be one line of 64 hexadecimal digits")
         .hasMessageNotContaining("0123");
     assertThat(file).hasContent("0123");
   }
@@ -88,24 +89,24 @@ class ClusterSecretFileTest {
   private static String missing(String others) {
     return "cluster.secret.file is missing, but the cluster has other brokers "
         + others
-        + ". Set it to the file with the secret that all of them share; broker format makes one"
-        + " on the first broker, copy it to the others";
+        + ". Set it to the shared secret file: `broker format` creates it on the first"
+        + " broker, and the others need a copy";
   }
 
   @Test
-  void aBrokerAmongOthersDoesNotStartWithoutASecret() {
+  void requiresASecretForConfiguredPeers() {
     refused(config("3@127.0.0.1:1,2@127.0.0.1:2", null), missing("[2, 3]"));
     Path absent = dir.resolve("absent");
     refused(
         config("2@127.0.0.1:2", absent),
         absent
-            + " does not exist; copy it from another broker of the cluster, or let broker format"
-            + " make it for a new cluster");
+            + " does not exist; copy it from another broker, or run `broker format` to"
+            + " create it for a new cluster");
   }
 
-  /** Its configuration names nobody else, its directory does. */
+  /** The other brokers appear only in the data directory. */
   @Test
-  void aBrokerThatFoundedAClusterWithOthersDoesNotStartWithoutASecret() {
+  void requiresASecretForInitialVoters() {
     DataDirectory.format(new LocalDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
     refused(config("1@127.0.0.1:7171", null), missing("[2, 3]"));
   }

@@ -2,74 +2,88 @@ package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.WokenThread;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.replica.LocalRaftGroups;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.ControlLoop;
 import java.util.function.IntPredicate;
-import java.util.function.LongSupplier;
-import java.util.function.Predicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Who is in which group: what this broker does about it as a leader of groups, and as the leader of
- * the metadata group. Woken by changes of the metadata and of leaders; idle otherwise.
- *
- * <p>Owns: two threads.
+ * Runs the two control loops that change the cluster. One changes the membership of the Raft groups
+ * that this broker leads. The other is active only on the metadata leader, where it drains brokers
+ * and raises the feature level.
  */
-public final class ClusterController
-    implements MetadataGroup.Listener, LeaderDirectory.Listener, AutoCloseable {
+public final class ClusterController implements AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(ClusterController.class);
+
+  private static final long UPGRADE_RETRY_MILLIS = 250;
+  private static final long COMMAND_MILLIS = 5000;
 
   private final MetadataGroup group;
-  private final LeaderDirectory leaders;
-  private final WokenThread members;
-  private final WokenThread targets;
+  private final MetadataService metadata;
+  private final ControlLoop membershipLoop;
+  private final ControlLoop leaderLoop;
 
+  /**
+   * Creates the loops without starting them.
+   *
+   * @param up whether a broker is reachable
+   */
   public ClusterController(
-      int brokerId,
+      BrokerExecutors executors,
       MetadataGroup group,
       LeaderDirectory leaders,
       MetadataService metadata,
-      LocalRaftGroups groups,
-      Predicate<MetadataState> caughtUp,
-      IntPredicate up,
-      LongSupplier nowMillis) {
+      MembershipDriver membership,
+      IntPredicate up) {
     this.group = group;
-    this.leaders = leaders;
-    MembershipDriver driver = new MembershipDriver(brokerId, metadata, groups, caughtUp, nowMillis);
-    members = new WokenThread("membership-" + brokerId, driver::pass);
-    targets =
-        new WokenThread(
-            "targets-" + brokerId, new DecommissionDriver(group, metadata, leaders, up)::pass);
+    this.metadata = metadata;
+    DecommissionDriver decommission = new DecommissionDriver(group, metadata, leaders, up);
+    membershipLoop = new ControlLoop(executors, "membership", membership::pass);
+    leaderLoop =
+        new ControlLoop(
+            executors, "controller", () -> Math.min(upgradeFeatureLevel(), decommission.pass()));
+    group.addListener(membershipLoop::wake);
+    group.addListener(leaderLoop::wake);
+    leaders.addListener(membershipLoop::wake);
   }
 
   public void start() {
-    members.start();
-    targets.start();
-    group.addListener(this);
-    leaders.addListener(this);
+    membershipLoop.start();
+    leaderLoop.start();
   }
 
-  @Override
-  public void metadataChanged() {
-    members.wake();
-    targets.wake();
-  }
-
-  @Override
-  public void leadersChanged() {
-    // Only a leader of this broker gives it anything to do.
-  }
-
-  @Override
-  public void localLeaderChanged(LeaderDirectory.Key key, long term) {
-    members.wake();
+  /**
+   * Raises the feature level once all registered brokers support a higher one. Until then, a
+   * rolling upgrade can be reverted.
+   *
+   * @return the delay until the next check, in milliseconds
+   */
+  private long upgradeFeatureLevel() throws InterruptedException {
+    MetadataState state = group.state();
+    int supported = state.brokers().stream().mapToInt(BrokerEntry::maxFeatureLevel).min().orElse(0);
+    // This broker may not have registered its own level yet.
+    int level = Math.min(supported, MetadataState.MAX_FEATURE_LEVEL);
+    if (level <= state.featureLevel()) {
+      return Long.MAX_VALUE;
+    }
+    if (group.isFresh()
+        && metadata
+            .submitAndWait(MetadataCommands.setFeatureLevel(level), COMMAND_MILLIS)
+            .isEmpty()) {
+      LOG.info("Raised the feature level to {}", level);
+    }
+    return UPGRADE_RETRY_MILLIS;
   }
 
   @Override
   public void close() {
-    group.removeListener(this);
-    leaders.removeListener(this);
-    members.close();
-    targets.close();
+    membershipLoop.closeNow();
+    leaderLoop.closeNow();
   }
 }

@@ -2,40 +2,31 @@ package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.IntPredicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sets targets that follow from the state of the brokers, on the one broker that leads the metadata
- * group: what a broker has that is being decommissioned goes to others, a part at a time, and the
- * metadata group has voters that stay.
+ * Reassigns replicas away from draining brokers and keeps the metadata group supplied with voters.
+ * It is active only on the metadata leader.
  *
- * <p>It keeps nothing: the next leader comes to the same targets, and setting one twice changes
- * nothing.
- *
- * <p>Threads: {@link #pass} on one thread, which waits for the metadata group.
+ * <p>The driver is stateless, so a new leader continues where the old one stopped. {@link #pass}
+ * runs on one thread and may block.
  */
 public final class DecommissionDriver {
 
   /**
-   * Partitions that change at once because of brokers that go. One whose change cannot go on now
-   * does not count: it could be for ever, and hold up the others.
+   * Maximum number of concurrent reassignments. Stalled ones do not count, so they cannot block the
+   * rest.
    */
   static final int AT_ONCE = 24;
 
@@ -50,9 +41,6 @@ public final class DecommissionDriver {
   private final LeaderDirectory leaders;
   private final IntPredicate up;
 
-  /**
-   * @param up whether a broker can be reached now; true of this one
-   */
   public DecommissionDriver(
       MetadataGroup group, MetadataService metadata, LeaderDirectory leaders, IntPredicate up) {
     this.group = group;
@@ -61,9 +49,7 @@ public final class DecommissionDriver {
     this.up = up;
   }
 
-  /**
-   * @return milliseconds after which the next pass is due without any change
-   */
+  /** Submits the next reassignments, and returns the delay until the next pass in milliseconds. */
   public long pass() throws InterruptedException {
     if (!group.isFresh()) {
       return IDLE_MILLIS;
@@ -71,9 +57,13 @@ public final class DecommissionDriver {
     MetadataState state = group.state();
     Map<RaftGroupId, List<Integer>> targets = targets(state);
     if (targets.isEmpty()) {
-      return IDLE_MILLIS; // The end of a move is a change of the metadata, which wakes this.
+      return IDLE_MILLIS; // Metadata changes trigger a pass earlier.
     }
-    submit(MetadataCommands.setTargets(state, targets));
+    String error =
+        metadata.submitAndWait(MetadataCommands.setTargets(state, targets), COMMAND_MILLIS);
+    if (!error.isEmpty()) {
+      LOG.info("Failed to reassign replicas, will retry: {}", error);
+    }
     return BUSY_MILLIS;
   }
 
@@ -88,25 +78,12 @@ public final class DecommissionDriver {
     return targets;
   }
 
-  /** It changes, and neither its leader nor anybody who shall stay is away. */
+  /** Returns whether a partition is being reassigned and its leader and target voters are up. */
   private boolean goesOn(MetadataState state, RaftGroupId key) {
     PartitionEntry group = state.group(key);
     return !key.isMetadata()
         && group.isChanging()
         && up.test(leaders.leader(key.topicId(), key.partition()).broker())
         && group.voters().stream().allMatch(replica -> up.test(replica.broker()));
-  }
-
-  private void submit(MetadataCommand command) throws InterruptedException {
-    try {
-      MetadataResult result =
-          metadata.submit(command, COMMAND_MILLIS).get(2 * COMMAND_MILLIS, TimeUnit.MILLISECONDS);
-      if (!MetadataResults.isDone(result)) {
-        // Something changed since the plan was made; the next pass makes another.
-        LOG.info("targets were not set: {}", result.getErrorText());
-      }
-    } catch (ExecutionException | TimeoutException e) {
-      LOG.warn("targets were perhaps not set", e);
-    }
   }
 }

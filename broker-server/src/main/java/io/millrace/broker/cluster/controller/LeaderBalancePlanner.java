@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster.controller;
 
-import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -8,12 +8,12 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Decides which leader should move next so that leaders are spread evenly. Pure.
+ * Chooses the next leadership transfer that evens out the number of leaders per broker.
  *
- * <p>A move is worth making if it evens the counts (the giving broker leads at least two more), or,
- * with a difference of one, if it brings the leader to its preferred broker. The first kind lowers
- * the sum of the squared counts, the second keeps it and raises the number of preferred leaders: so
- * a series of moves always ends, and never undoes itself.
+ * <p>A transfer is useful if the source leads at least two more partitions than the destination, or
+ * one more if the destination is the preferred leader. The first kind lowers the sum of squared
+ * leader counts. The second keeps that sum and adds a preferred leader. Balancing therefore
+ * terminates.
  */
 public final class LeaderBalancePlanner {
 
@@ -22,15 +22,14 @@ public final class LeaderBalancePlanner {
   /**
    * A partition that has a leader.
    *
-   * @param replicas brokers, the preferred leader first
-   * @param movable all brokers of its replicas are up and nothing forbids a move now
+   * @param replicas broker ids, preferred leader first
+   * @param movable whether its leadership may be transferred now
    */
-  public record Candidate(
-      LeaderDirectory.Key key, int leader, List<Integer> replicas, boolean movable) {}
+  public record Candidate(RaftGroupId key, int leader, List<Integer> replicas, boolean movable) {}
 
-  public record Move(LeaderDirectory.Key key, int from, int to) {}
+  public record Move(RaftGroupId key, int from, int to) {}
 
-  /** The best next move, or empty if leaders are as even as single moves can make them. */
+  /** Returns the best transfer, or empty if no single transfer improves the balance. */
   public static Optional<Move> decide(Collection<Candidate> partitions) {
     Map<Integer, Integer> counts = new HashMap<>();
     partitions.forEach(p -> counts.merge(p.leader(), 1, Integer::sum));
@@ -52,7 +51,7 @@ public final class LeaderBalancePlanner {
     return Optional.ofNullable(best);
   }
 
-  /** 0 = not worth it. */
+  /** Returns the benefit of a transfer, or 0 if it has none. */
   private static long score(Candidate partition, int to, Map<Integer, Integer> counts) {
     if (to == partition.leader()) {
       return 0;

@@ -3,8 +3,10 @@ package io.millrace.broker.cluster.controller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -16,20 +18,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Moves leaders one at a time, on the one broker that leads the metadata group with a majority in
- * contact.
+ * Balances partition leaders, one transfer at a time. It is active only on the metadata leader.
  *
- * <p>Owns: the move in progress. A move ends when another leader is announced or after a timeout; a
- * partition that did not move is left alone for a while. After any change of leaders that is not
- * its own move it waits, so that it never works against an election or a restart.
+ * <p>A transfer ends when a new leader is announced or a timeout expires. After any other leader
+ * change the balancer pauses, so that it does not interfere with an election or a rolling restart.
  *
- * <p>Threads: the scheduler's; answers of the mover may come on any.
+ * <p>Thread-safe. Decisions are made on the scheduler thread.
  */
 public final class LeaderBalancer implements LeaderDirectory.Listener, AutoCloseable {
 
   static final long TICK_MILLIS = 500;
 
-  /** No leader but ours changed for so long. */
+  /** Pause after a leader change that the balancer did not cause. */
   static final long QUIET_MILLIS = 5000;
 
   static final long MOVE_TIMEOUT_MILLIS = 10_000;
@@ -45,7 +45,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private final LeaderMover mover;
   private final Scheduler scheduler;
 
-  private final Map<LeaderDirectory.Key, Long> pausedUntil = new HashMap<>();
+  private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
   private LeaderBalancePlanner.Move moving;
   private long movingSince;
   private long lastChange;
@@ -54,9 +54,10 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private Scheduler.Scheduled tick;
 
   /**
-   * @param reachable whether a broker is up; true for this one
-   * @param active whether this broker is the one that balances now: the metadata leader, {@link
-   *     MetadataGroup#isFresh}
+   * Creates a balancer.
+   *
+   * @param reachable whether a broker can take more leaders
+   * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
       MetadataGroup group,
@@ -85,7 +86,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   public void leadersChanged() {
     synchronized (this) {
       if (moving != null && leaderNow(moving) != moving.from()) {
-        // 0 = the old one stepped down, the new one is not announced yet.
+        // 0 means that the new leader has not been announced yet.
         if (leaderNow(moving) != 0) {
           moving = null;
         }
@@ -113,7 +114,11 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       moving = next;
       movingSince = scheduler.nowMillis();
     }
-    LOG.info("moves the leader of {} from broker {} to {}", next.key(), next.from(), next.to());
+    LOG.info(
+        "Transferring leadership of {} from broker {} to broker {}",
+        group.state().nameOf(next.key()),
+        next.from(),
+        next.to());
     mover.move(next).whenComplete((answer, failure) -> answered(next, answer, failure));
   }
 
@@ -124,12 +129,12 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       return null;
     }
     if (!wasActive) {
-      // What this broker knows of leaders may be from before it became the one that balances.
+      // Let announcements catch up after a change of metadata leader.
       wasActive = true;
       lastChange = now;
     }
     if (moving != null && now - movingSince >= MOVE_TIMEOUT_MILLIS) {
-      giveUp("no other leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
+      giveUp("no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
     }
     if (moving != null || now - lastChange < QUIET_MILLIS) {
       return null;
@@ -144,17 +149,16 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
         List<ReplicaEntry> replicas = partition.voters();
-        LeaderDirectory.Key key = new LeaderDirectory.Key(topic.id(), p);
+        RaftGroupId key = new RaftGroupId(topic.id(), p);
         int leader = leaders.leader(topic.id(), p).broker();
         if (leader != 0) {
           boolean movable =
               !pausedUntil.containsKey(key)
-                  // One that is about to go leads only until it has handed over.
+                  // A reassignment transfers leadership itself.
                   && !partition.isChanging()
                   && replicas.stream().allMatch(r -> r.started() && reachable.test(r.broker()));
           led.add(
-              new LeaderBalancePlanner.Candidate(
-                  key, leader, replicas.stream().map(ReplicaEntry::broker).toList(), movable));
+              new LeaderBalancePlanner.Candidate(key, leader, partition.voterBrokers(), movable));
         }
       }
     }
@@ -163,6 +167,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private void answered(
       LeaderBalancePlanner.Move move, LeaderMover.Result answer, Throwable failure) {
+    FatalErrorHandler.reportIfError(failure);
     synchronized (this) {
       if (!move.equals(moving)) {
         return;
@@ -176,7 +181,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   }
 
   private void giveUp(String reason) {
-    LOG.info("the leader of {} was not moved: {}", moving.key(), reason);
+    LOG.info("Failed to transfer leadership of {}: {}", group.state().nameOf(moving.key()), reason);
     pausedUntil.put(moving.key(), scheduler.nowMillis() + REFUSED_PAUSE_MILLIS);
     moving = null;
   }

@@ -2,16 +2,15 @@ package io.millrace.broker.cluster.controller;
 
 import java.util.concurrent.CompletableFuture;
 
-/** Asks the broker that leads a partition to hand its leadership over. */
+/** Asks the leader of a partition to transfer its leadership. */
 public interface LeaderMover {
 
-  /** The leader began to hand over, or said why not. */
+  /** Whether the transfer started, and otherwise the reason. */
   record Result(boolean started, String reason) {}
 
   /**
-   * Never blocks, never throws. The leader itself refuses if the other replica is behind or does
-   * not run: only it knows. It drains its sequencer first, so no produce request fails because of
-   * the move.
+   * Requests a transfer without blocking. The leader rejects it if the destination is down or
+   * lagging. It completes in-flight appends first, so that no produce request fails.
    */
   CompletableFuture<Result> move(LeaderBalancePlanner.Move move);
 }

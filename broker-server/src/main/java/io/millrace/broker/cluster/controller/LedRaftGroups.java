@@ -8,15 +8,16 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
-/** The groups that this broker leads, as {@link MembershipDriver} changes them. Threads: any. */
+/** The operations that {@link MembershipDriver} performs on local Raft groups. Thread-safe. */
 public interface LedRaftGroups {
 
   /**
-   * A group that this broker leads.
+   * The state of a Raft group that this broker leads.
    *
-   * @param term in which it leads and has applied an entry
-   * @param index of its newest configuration, and the term of that entry
-   * @param committed that configuration is committed and no stage of a longer change
+   * @param term current term, in which the leader has already applied an entry
+   * @param index index of the latest configuration entry
+   * @param entryTerm term of that entry
+   * @param committed whether that configuration is committed and is not a joint configuration
    */
   record LeaderState(
       RaftMember self,
@@ -28,46 +29,39 @@ public interface LedRaftGroups {
       Set<RaftMember> learners) {}
 
   /**
-   * What another broker says of its replica of a group.
+   * The state of a replica on another broker.
    *
-   * @param running it takes part in Raft
-   * @param membersIndex of the newest configuration in its log
+   * @param running whether its Raft node is running
+   * @param membersIndex index of the latest configuration entry in its log
    */
   record MemberState(RaftMember replica, boolean running, long membersIndex, long membersTerm) {}
 
-  /** Null while this broker does not lead the group. */
+  /** Returns null unless this broker leads the group. */
   LeaderState leaderState(RaftGroupId key);
 
-  /** The answers of those that answer within a short time; completes always, never with failure. */
+  /** Queries the brokers' replicas. Brokers that do not respond in time are omitted. */
   CompletableFuture<List<MemberState>> queryMembers(RaftGroupId key, Collection<Integer> brokers);
 
-  /**
-   * @return completed with "" or why it was not done
-   */
+  /** Changes the configuration. Completes with an error message, which is empty on success. */
   CompletableFuture<String> change(
       RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners);
 
   /**
-   * Appends an entry that changes nothing to a partition's group. JRaft learns that a new member
-   * has caught up from an answer to entries. If that answer comes before JRaft waits for it
-   * (Replicator.waitForCaughtUp), it waits for the next one, and in an idle group there is none.
+   * Appends a no-op entry to a partition. JRaft detects that a new member has caught up only from
+   * an append response that arrives after {@code Replicator.waitForCaughtUp}, so a configuration
+   * change can stall in an idle group.
    */
   void appendNoOp(RaftGroupId key);
 
-  /** True if a member on that broker could take over at once. */
+  /** Returns whether the broker's replica could take over leadership immediately. */
   boolean couldLead(RaftGroupId key, int broker);
 
-  /**
-   * @return completed with "" when it has begun, or why it has not
-   */
+  /** Starts a leadership transfer. Completes with an error message, which is empty on success. */
   CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker);
 
-  /**
-   * A majority of the group is lost: the replica of this broker makes itself the only member and
-   * stands for election. Does nothing if it is that already; called until it leads.
-   */
+  /** Makes the local replica the only voter, during an unsafe recovery. Idempotent. */
   void forceSingleVoter(RaftGroupId key, RaftMember self);
 
-  /** What the change of each group does or waits for; replaces what was told before. */
+  /** Replaces the descriptions of pending changes that the broker status shows. */
   void reportProgress(Map<RaftGroupId, String> progress);
 }

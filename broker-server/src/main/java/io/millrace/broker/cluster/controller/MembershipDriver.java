@@ -1,16 +1,13 @@
 package io.millrace.broker.cluster.controller;
 
-import io.millrace.broker.cluster.BrokerRegistrar;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
-import io.millrace.common.ErrorCode;
+import io.millrace.broker.common.FatalErrorHandler;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -31,18 +28,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings the members of the groups that this broker leads to their targets, step by step. It keeps
- * nothing that matters: whoever leads next looks at the target and at the group's own configuration
- * and goes on.
+ * Changes the configuration of each Raft group that this broker leads until it matches the target
+ * in the metadata. Every step is derived from those two, so a new leader can continue a change.
  *
- * <p>Before the first step in a term it commits a claim and waits until the local metadata shows
- * it: from then on no report of an older leader can remove what this one adds (see {@code
- * TargetTransitions}), and what the local metadata says is at least as new as the claim.
+ * <p>Before its first step in a term, the driver commits a claim and waits until the local metadata
+ * contains it. The claim fences reports from older leaders and proves that the local metadata is
+ * recent.
  *
- * <p>Threads: {@link #pass} on one thread, which waits for answers of other brokers for a bounded
- * time.
- *
- * <p>Errors: a failed step is tried again after a pause.
+ * <p>{@link #pass} runs on one thread and blocks for a bounded time. Failed steps are retried.
  */
 public final class MembershipDriver {
 
@@ -53,7 +46,7 @@ public final class MembershipDriver {
   static final long COMMAND_MILLIS = 5000;
   static final long ASK_MILLIS = 3000;
 
-  /** Groups looked at in one pass; the others come in the next ones. */
+  /** Maximum number of Raft groups handled in one pass. */
   static final int AT_ONCE = 64;
 
   private static final Logger LOG = LoggerFactory.getLogger(MembershipDriver.class);
@@ -69,8 +62,9 @@ public final class MembershipDriver {
   private RaftGroupId lastOfPass = RaftGroupId.METADATA;
 
   /**
-   * @param caughtUp whether a state is at least as new as this process, see {@link
-   *     BrokerRegistrar#isCaughtUp(MetadataState)}
+   * Creates a driver.
+   *
+   * @param caughtUp whether a state contains everything committed before this process started
    */
   public MembershipDriver(
       int localBrokerId,
@@ -87,13 +81,11 @@ public final class MembershipDriver {
 
   private record Work(RaftGroupId key, LedRaftGroups.LeaderState led, PartitionEntry target) {}
 
-  /** A step that was begun in a term; in another one nobody waits for it. */
+  /** A step in flight. It is abandoned when the term changes. */
   private record Started(long term, long sinceMillis, CompletableFuture<String> outcome) {}
 
   /**
-   * One look at all groups that this broker leads.
-   *
-   * @return milliseconds after which the next pass is due without any change
+   * Takes the next step for each group, and returns the delay until the next pass in milliseconds.
    */
   public long pass() throws InterruptedException {
     MetadataState state = metadata.state();
@@ -124,10 +116,10 @@ public final class MembershipDriver {
     return needy.isEmpty() && !lonely ? IDLE_MILLIS : BUSY_MILLIS;
   }
 
-  /** True if there is a group that waits for this broker to make itself its only member. */
+  /** Performs the unsafe recoveries assigned to this broker, and returns whether any is pending. */
   private boolean goOnAlone(MetadataState state) {
     if (!caughtUp.test(state)) {
-      return false; // That may be long over, and the group have other members by now.
+      return false; // Stale metadata may show a recovery that has already finished.
     }
     boolean any = false;
     for (RaftGroupId key : state.groupKeys()) {
@@ -155,7 +147,7 @@ public final class MembershipDriver {
     return needy;
   }
 
-  /** Some of them, going on where the last pass ended. */
+  /** Selects a batch in round-robin order. */
   private List<Work> turn(List<Work> needy) {
     if (needy.size() <= AT_ONCE) {
       return needy;
@@ -169,7 +161,9 @@ public final class MembershipDriver {
     return some;
   }
 
-  /** Those whose claim the local metadata shows; claims the others. */
+  /**
+   * Returns the groups already claimed in their current term, and submits claims for the others.
+   */
   private List<Work> claim(List<Work> works) throws InterruptedException {
     List<Work> claimed = new ArrayList<>();
     Map<RaftGroupId, Long> terms = new TreeMap<>();
@@ -182,10 +176,7 @@ public final class MembershipDriver {
     }
     if (!terms.isEmpty()) {
       String failure = submit(MetadataCommands.claimChanges(self, terms));
-      String text =
-          failure.isEmpty()
-              ? "begins"
-              : "waits for the metadata group to take its claim: " + failure;
+      String text = failure.isEmpty() ? "starting" : "waiting for the metadata leader: " + failure;
       terms.keySet().forEach(key -> progress.put(key, text));
     }
     return claimed;
@@ -202,10 +193,13 @@ public final class MembershipDriver {
       return false;
     }
     if (underWay.remove(key) != null && step.outcome().isDone()) {
-      String failure = await(step.outcome(), 0, "it was not done");
+      String failure = await(step.outcome(), 0, "the change failed");
       if (!failure.isEmpty()) {
-        LOG.info("{}: a change of members was not done: {}", key, failure);
-        progress.put(key, "tries again: " + failure);
+        LOG.info(
+            "Membership change of {} failed and will be retried: {}",
+            metadata.state().nameOf(key),
+            failure);
+        progress.put(key, "retrying: " + failure);
         pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
       }
     }
@@ -217,10 +211,10 @@ public final class MembershipDriver {
     return new Started(term, nowMillis.getAsLong(), outcome);
   }
 
-  /** See {@link LedRaftGroups#appendNoOp}. */
+  /** Unblocks a change in an idle group. See {@link LedRaftGroups#appendNoOp}. */
   private void nudge(Work work) throws InterruptedException {
     if (work.key().isMetadata()) {
-      // The claim that it has already, once more: an entry of this very group.
+      // Repeating the claim serves as a no-op in the metadata log.
       submit(MetadataCommands.claimChanges(self, Map.of(work.key(), work.led().term())));
     } else {
       groups.appendNoOp(work.key());
@@ -260,9 +254,9 @@ public final class MembershipDriver {
                 running,
                 current));
     if (next instanceof MembershipPlan.Wait wait) {
-      progress.put(key, "waits " + wait.reason());
+      progress.put(key, "waiting " + wait.reason());
     } else if (next instanceof MembershipPlan.Change change) {
-      progress.put(key, "changes the members to " + change.voters());
+      progress.put(key, "changing the voters to " + change.voters());
       underWay.put(
           key, started(led.term(), groups.change(key, change.voters(), change.learners())));
     } else if (next instanceof MembershipPlan.MoveLeader move) {
@@ -270,36 +264,36 @@ public final class MembershipDriver {
     } else if (next instanceof MembershipPlan.Report report) {
       String failure = submit(MetadataCommands.replicasLeft(self, key, led.term(), report.left()));
       progress.put(
-          key, failure.isEmpty() ? "reported who left" : "cannot report who left: " + failure);
+          key,
+          failure.isEmpty()
+              ? "reported the removed replicas"
+              : "failed to report the removed replicas: " + failure);
       if (!failure.isEmpty()) {
         pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
       }
     }
   }
 
-  /** One that lags, or whose disk hangs, holds nothing up while another one can lead. */
+  /** Transfers leadership to the first broker that can take it immediately. */
   private void handOver(Work work, List<Integer> brokers) {
     RaftGroupId key = work.key();
     Optional<Integer> able = brokers.stream().filter(b -> groups.couldLead(key, b)).findFirst();
     if (able.isEmpty()) {
-      progress.put(key, "waits for one of brokers " + brokers + " to be able to lead");
+      progress.put(key, "waiting for one of brokers " + brokers + " to be able to lead");
       return;
     }
     int to = able.get();
-    progress.put(key, "hands over to broker " + to + ", to leave itself");
-    LOG.info("{}: leadership goes to broker {}, since this replica leaves", key, to);
+    progress.put(key, "transferring leadership to broker " + to);
+    LOG.info(
+        "Transferring leadership of {} to broker {} before removing the local replica",
+        metadata.state().nameOf(key),
+        to);
     underWay.put(key, started(work.led().term(), groups.moveLeader(key, to)));
     pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
   }
 
-  /** Empty if it is committed. */
   private String submit(MetadataCommand command) throws InterruptedException {
-    MetadataResult result =
-        await(
-            metadata.submit(command, COMMAND_MILLIS),
-            TimeUnit.MILLISECONDS.toNanos(2 * COMMAND_MILLIS),
-            MetadataResults.error(ErrorCode.OUTCOME_UNKNOWN, "no answer"));
-    return MetadataResults.isDone(result) ? "" : result.getErrorText();
+    return metadata.submitAndWait(command, COMMAND_MILLIS);
   }
 
   private static <T> T await(CompletableFuture<T> future, long nanos, T otherwise)
@@ -307,10 +301,11 @@ public final class MembershipDriver {
     try {
       return future.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
     } catch (ExecutionException e) {
-      LOG.warn("a step of a change of members failed", e.getCause());
+      FatalErrorHandler.reportIfError(e);
+      LOG.warn("Membership change failed", e.getCause());
       return otherwise;
     } catch (TimeoutException e) {
-      LOG.debug("no answer in time", e);
+      LOG.debug("Timed out waiting for replica states", e);
       return otherwise;
     }
   }

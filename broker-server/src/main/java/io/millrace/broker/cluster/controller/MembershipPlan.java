@@ -12,24 +12,21 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * The next step of a group's leader towards the target of its members. Pure.
- *
- * <p>Rules, each for a reason:
+ * A pure function that chooses a Raft leader's next step towards the target membership.
  *
  * <ul>
- *   <li>One comes in before one goes, in one change of two stages (Raft section 6), so the number
- *       of voters is never even between two changes and never lower than wanted. Only a group of
- *       one goes through two. When fewer are wanted, all that are too many go in one change.
- *   <li>Who comes in has been filled and runs: the group never waits for an empty log.
- *   <li>The next change begins when all that stay have the last one in their logs. A member that
- *       has it not ignores candidates that it does not know (pre-vote), so two changes behind it
- *       could be the one vote that is missing. A new learner waits for nobody: votes stay as they
- *       are, and without it a broker that joins while another is away would hear of nothing.
- *   <li>Only what is known to leave is taken out. A member that this broker's metadata does not
- *       know can be newer than the metadata.
- *   <li>The leader itself goes last, after leadership was handed to one that stays.
- *   <li>That somebody left is reported when all that stay have the configuration without it: from
- *       then on nobody can need its vote, and its directory may go.
+ *   <li>One voter is swapped for another in a single joint-consensus change (Raft section 6), which
+ *       keeps the number of voters constant. A group of one grows to two instead. Surplus voters
+ *       are removed together.
+ *   <li>A replica is added only after it has been resynced and is running.
+ *   <li>A change starts only when all remaining voters have the previous configuration. A voter
+ *       rejects pre-votes from unknown candidates, so one that is two changes behind could block an
+ *       election. Adding a learner does not affect elections and does not wait.
+ *   <li>Only members known to be leaving are removed. An unknown member may be newer than the local
+ *       metadata.
+ *   <li>The leader is removed last, after transferring leadership.
+ *   <li>A removal is reported when all remaining voters have the new configuration. Only then may
+ *       the replica's directory be deleted.
  * </ul>
  */
 final class MembershipPlan {
@@ -37,11 +34,11 @@ final class MembershipPlan {
   private MembershipPlan() {}
 
   /**
-   * What the leader knows.
+   * The leader's view of its Raft group.
    *
-   * @param settled the configuration is committed and no change is under way
-   * @param running replicas that answered and take part in Raft
-   * @param current those of them whose log has the configuration; the leader is among both
+   * @param settled whether the configuration is committed and no change is in flight
+   * @param running replicas whose Raft node is running, including the leader
+   * @param current running replicas whose log contains the latest configuration
    */
   record Situation(
       RaftMember self,
@@ -52,24 +49,21 @@ final class MembershipPlan {
       Set<RaftMember> running,
       Set<RaftMember> current) {}
 
-  /** What to do. */
   sealed interface Step {}
 
-  /** The group is as it shall be. */
+  /** The configuration matches the target. */
   record Done() implements Step {}
 
   record Wait(String reason) implements Step {}
 
   record Change(List<RaftMember> voters, List<RaftMember> learners) implements Step {}
 
-  /**
-   * @param brokers any of them may lead, the first one that can is best
-   */
+  /** Transfer leadership to one of these brokers, listed in order of preference. */
   record MoveLeader(List<Integer> brokers) implements Step {}
 
   record Report(List<ReplicaEntry> left) implements Step {}
 
-  /** True if the group is not what it shall be, or nobody has said yet that it is. */
+  /** Returns whether the configuration differs from the target or a removal is still unreported. */
   static boolean isNeeded(Set<RaftMember> voters, Set<RaftMember> learners, PartitionEntry target) {
     return target.isChanging()
         || !voters.equals(names(target, Role.VOTER))
@@ -80,7 +74,7 @@ final class MembershipPlan {
     Set<RaftMember> names = new TreeSet<>();
     for (ReplicaEntry replica : target.replicas()) {
       boolean never = replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY);
-      // A founder that never came and shall not vote any more is not waited for.
+      // Skip a demoted initial voter that never registered.
       if (replica.role() == place && !(never && place == Role.LEARNER)) {
         names.add(RaftMember.of(replica));
       }
@@ -98,7 +92,7 @@ final class MembershipPlan {
     }
     for (RaftMember voter : now.voters()) {
       if (isUnknown(target, voter)) {
-        return new Wait("for the metadata: " + voter + " is newer than what is known here");
+        return new Wait("for the metadata to include " + voter);
       }
     }
     Optional<Step> newLearner = newLearner(now);
@@ -113,7 +107,7 @@ final class MembershipPlan {
       }
     }
     if (!behind.isEmpty()) {
-      return new Wait("for " + behind + " to have the present members in its log");
+      return new Wait("for " + behind + " to receive the current configuration");
     }
     List<ReplicaEntry> left =
         target.leaving().stream()
@@ -137,7 +131,7 @@ final class MembershipPlan {
       if (isUnknown(now.target(), learner)) {
         continue;
       }
-      // One that shall vote is no learner any more first: the two lists must not overlap.
+      // JRaft's voters and learners must not overlap, so a promotion removes the learner first.
       boolean promoted = wanted.contains(learner) && now.running().contains(learner);
       if (promoted || !wanted.contains(learner) && !wantedLearners.contains(learner)) {
         return Optional.of(change(now.voters(), without(now.learners(), learner)));
@@ -170,7 +164,7 @@ final class MembershipPlan {
     List<RaftMember> out = new ArrayList<>(voters);
     out.removeAll(wanted);
     boolean selfOut = out.remove(now.self());
-    // Those that are away first: while they are members, each change has to do without them.
+    // Remove unavailable voters first, since they cannot contribute to a quorum.
     out.sort(Comparator.comparing((RaftMember m) -> now.running().contains(m)));
     List<RaftMember> stay = new ArrayList<>(voters);
     stay.retainAll(wanted);
@@ -197,7 +191,7 @@ final class MembershipPlan {
           : new MoveLeader(successors);
     }
     if (!missing.isEmpty()) {
-      return new Wait("for " + missing + " to be filled");
+      return new Wait("for " + missing + " to resync");
     }
     return waitForLearners(now);
   }
@@ -206,11 +200,11 @@ final class MembershipPlan {
     Set<RaftMember> missing = names(now.target(), Role.LEARNER);
     missing.removeAll(now.learners());
     return missing.isEmpty()
-        ? new Wait("for the metadata to show the present members")
-        : new Wait("for " + missing + " to be filled");
+        ? new Wait("for the metadata to show the current members")
+        : new Wait("for " + missing + " to resync");
   }
 
-  /** The preferred leader first. */
+  /** Returns the brokers that could take over, preferred leader first. */
   private static List<Integer> successors(Situation now, List<RaftMember> stay) {
     return now.target().voters().stream()
         .map(RaftMember::of)

@@ -4,7 +4,6 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -19,12 +18,11 @@ import java.util.TreeSet;
 import java.util.function.IntPredicate;
 
 /**
- * Plans which brokers shall have the replicas of existing partitions. Pure: the same state gives
- * the same plan.
+ * Deterministically plans the reassignment of existing partitions.
  *
- * <p>A plan moves as little as it can: off brokers that are being decommissioned, and then from the
- * broker with most replicas to the one with fewest, until they differ by at most one or no single
- * move helps. Each move lowers the sum of the squared counts, so a plan ends.
+ * <p>A plan first moves replicas off draining brokers. It then moves replicas from the most loaded
+ * broker to the least loaded one until their counts differ by at most one or no move helps. Each
+ * move lowers the sum of squared counts, so planning terminates.
  */
 public final class ReassignmentPlanner {
 
@@ -34,19 +32,14 @@ public final class ReassignmentPlanner {
   private final Map<Integer, Integer> replicas = new HashMap<>();
   private final Map<Integer, Integer> leaders = new HashMap<>();
   private final TreeMap<RaftGroupId, List<Integer>> targets = new TreeMap<>();
-  private final Set<RaftGroupId> changed = new TreeSet<>();
 
-  /**
-   * @param topics whose partitions may move; empty = all
-   * @param up brokers that are given something first
-   */
   private ReassignmentPlanner(MetadataState state, Collection<String> topics, IntPredicate up) {
     this.state = state;
     this.up = up;
     state.brokers().stream().filter(b -> !b.draining()).forEach(b -> takers.add(b.id()));
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
-        List<Integer> brokers = brokersOf(topic.partitions().get(p));
+        List<Integer> brokers = topic.partition(p).voterBrokers();
         brokers.forEach(b -> replicas.merge(b, 1, Integer::sum));
         leaders.merge(brokers.get(0), 1, Integer::sum);
         if (topics.isEmpty() || topics.contains(topic.name())) {
@@ -56,16 +49,12 @@ public final class ReassignmentPlanner {
     }
   }
 
-  private static List<Integer> brokersOf(PartitionEntry partition) {
-    return partition.voters().stream().map(ReplicaEntry::broker).toList();
-  }
-
   /**
-   * What has to move so that brokers which are being decommissioned have nothing any more.
+   * Plans moves off draining brokers.
    *
-   * @param most partitions that may begin to change; one that changes already may wait for the very
-   *     broker that goes, so it always gets its new target
-   * @param up brokers that are given something first
+   * @param most maximum number of new reassignments. Ongoing ones are always updated, because they
+   *     may be waiting for a draining broker.
+   * @param up brokers to prefer as destinations
    */
   static Map<RaftGroupId, List<Integer>> drain(MetadataState state, long most, IntPredicate up) {
     ReassignmentPlanner planner = new ReassignmentPlanner(state, List.of(), up);
@@ -73,33 +62,33 @@ public final class ReassignmentPlanner {
     return planner.plan();
   }
 
-  /** What has to move so that all brokers have about as many replicas. */
+  /** Plans moves that balance the replica counts. An empty {@code topics} means all topics. */
   public static Map<RaftGroupId, List<Integer>> even(
       MetadataState state, Collection<String> topics) {
     ReassignmentPlanner planner = new ReassignmentPlanner(state, topics, broker -> true);
     planner.offBrokersThatGo(Long.MAX_VALUE);
     while (planner.moveOne()) {
-      // Until no move helps.
+      // Repeat until no move helps.
     }
     return planner.plan();
   }
 
   /**
-   * The brokers that shall vote in the metadata group, if not those that do: others in the place of
-   * those that go, or fewer, if there are no others.
+   * Returns new voters for the metadata group, or empty if no change is needed. Draining voters are
+   * replaced if possible and dropped otherwise.
    *
-   * @param up brokers that are taken first
+   * @param up brokers to prefer as voters
    */
   static Optional<List<Integer>> metadataVoters(MetadataState state, IntPredicate up) {
     PartitionEntry group = state.metadataGroup();
     if (group == null) {
       return Optional.empty();
     }
-    List<Integer> present = brokersOf(group);
+    List<Integer> present = group.voterBrokers();
     List<Integer> voters = new ArrayList<>(present);
     voters.removeIf(id -> state.broker(id) != null && state.broker(id).draining());
     if (voters.size() < present.size()) {
-      // A founder that never came has no directory that a target could name.
+      // A target cannot name an initial voter that never registered.
       voters.removeIf(id -> state.broker(id) == null);
     } else if (group.isChanging()) {
       return Optional.empty();
@@ -110,7 +99,7 @@ public final class ReassignmentPlanner {
         .sorted(Comparator.comparing(id -> !up.test(id)))
         .limit(Math.max(3, present.size()) - voters.size())
         .forEach(voters::add);
-    // One more than an odd number is no help.
+    // An even number of voters tolerates no additional failure.
     if (voters.size() % 2 == 0 && !voters.equals(present)) {
       voters.remove(
           voters.stream()
@@ -131,7 +120,7 @@ public final class ReassignmentPlanner {
     }
   }
 
-  /** True if anything of the partition moves. */
+  /** Moves one partition off draining brokers, and returns whether it changed. */
   private boolean offBrokersThatGo(RaftGroupId key) {
     List<Integer> brokers = targets.get(key);
     boolean moves = false;
@@ -145,7 +134,7 @@ public final class ReassignmentPlanner {
     return moves;
   }
 
-  /** The taker with fewest replicas, of those that are up, that has none of this partition. */
+  /** Returns the least loaded broker outside {@code brokers}, preferring those that are up. */
   private Optional<Integer> least(List<Integer> brokers) {
     return takers.stream()
         .filter(b -> !brokers.contains(b))
@@ -172,7 +161,7 @@ public final class ReassignmentPlanner {
         for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
           List<Integer> brokers = target.getValue();
           int at = brokers.indexOf(from);
-          // What changes already is left alone until it is done.
+          // Skip partitions that are already being reassigned.
           if (at >= 0 && !brokers.contains(to) && !state.group(target.getKey()).isChanging()) {
             replace(target.getKey(), at, to);
             return true;
@@ -189,7 +178,7 @@ public final class ReassignmentPlanner {
     int from = brokers.set(at, to);
     replicas.merge(from, -1, Integer::sum);
     replicas.merge(to, 1, Integer::sum);
-    // The preferred leader is the one of them that is preferred least often.
+    // Keep preferred leaders balanced too.
     leaders.merge(leaderBefore, -1, Integer::sum);
     int leader =
         brokers.stream()
@@ -198,18 +187,12 @@ public final class ReassignmentPlanner {
     brokers.remove(Integer.valueOf(leader));
     brokers.add(0, leader);
     leaders.merge(leader, 1, Integer::sum);
-    changed.add(key);
   }
 
   private Map<RaftGroupId, List<Integer>> plan() {
-    Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
-    changed.forEach(
-        key -> {
-          // The same brokers in another order are no move.
-          if (!new TreeSet<>(targets.get(key)).equals(new TreeSet<>(brokersOf(state.group(key))))) {
-            plan.put(key, List.copyOf(targets.get(key)));
-          }
-        });
+    Map<RaftGroupId, List<Integer>> plan = new TreeMap<>(targets);
+    // Reordering the same brokers is not a move.
+    plan.entrySet().removeIf(e -> state.group(e.getKey()).voterBrokers().containsAll(e.getValue()));
     return plan;
   }
 }

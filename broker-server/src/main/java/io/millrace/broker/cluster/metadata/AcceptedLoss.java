@@ -1,10 +1,10 @@
 package io.millrace.broker.cluster.metadata;
 
 /**
- * An operator made a group go on without a majority of its voters: records that were acknowledged
- * may be lost. It stays until somebody clears it.
+ * Records that an operator recovered a Raft group without a majority, so acknowledged records may
+ * be lost. It is shown in the cluster status until an operator clears it.
  *
- * @param index of the metadata entry that noted it
+ * @param index metadata index of the recovery
  * @param group name of the Raft group
  */
 public record AcceptedLoss(long index, String group, String text) {}

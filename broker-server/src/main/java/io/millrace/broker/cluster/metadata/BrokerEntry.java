@@ -5,10 +5,9 @@ import java.util.UUID;
 /**
  * A registered broker.
  *
- * @param incarnation of its data directory; another one is another life of the broker, which has
- *     nothing of what the first one had
- * @param maxFeatureLevel highest feature level whose log entries its software understands
- * @param draining it gets no new replicas, and those that it has move away
+ * @param incarnation id of its data directory, which changes when the disk is replaced
+ * @param maxFeatureLevel highest feature level that its software supports
+ * @param draining whether it is being decommissioned
  */
 public record BrokerEntry(
     int id,

@@ -5,14 +5,13 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * A deleted topic of which some broker may still have a directory. It is the proof that such a
- * directory may be deleted; a directory of a topic that is merely unknown is only set aside.
+ * The tombstone of a topic whose directories may still exist. It authorizes brokers to delete them.
+ * The directory of a topic that is merely unknown is quarantined instead.
  *
- * @param remaining replicas whose brokers have not yet reported that nothing is left; never empty
+ * @param remaining replicas that have not been reported as removed; never empty
  */
 public record DeletedTopic(UUID id, String name, List<Remaining> remaining) {
 
-  /** One replica that may still have a directory. */
   public record Remaining(int partition, ReplicaEntry replica) {
     static final Comparator<Remaining> ORDER =
         Comparator.comparingInt(Remaining::partition)

@@ -14,10 +14,8 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaName;
+import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.message.ReplicasLeft;
-import io.millrace.broker.cluster.message.ReplicasLost;
-import io.millrace.broker.cluster.message.ReplicasRemoved;
-import io.millrace.broker.cluster.message.ReplicasStarted;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
@@ -26,17 +24,18 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 
-/** Builds metadata commands and puts them into the control batches that are the log's entries. */
+/** Factory methods for {@link MetadataCommand}. */
 public final class MetadataCommands {
 
   private MetadataCommands() {}
 
-  /** The entry of a command: one control batch of type METADATA. */
+  /** Encodes a command as a log entry. */
   static ByteBuffer toBatch(MetadataCommand command) {
     return ControlBatch.encode(ControlType.METADATA, command);
   }
@@ -46,8 +45,10 @@ public final class MetadataCommands {
   }
 
   /**
-   * @param joins its directory was made for a cluster that exists, and was never registered
-   * @param bootstrapVoters of a broker that founded the cluster, else empty
+   * Registers a broker.
+   *
+   * @param joins whether its directory was formatted to join a cluster and has never registered
+   * @param bootstrapVoters the cluster's initial voters, or empty if the broker is not one of them
    */
   public static MetadataCommand registerBroker(
       BrokerEntry broker, boolean joins, Collection<Integer> bootstrapVoters) {
@@ -66,43 +67,40 @@ public final class MetadataCommands {
   }
 
   /**
-   * The replicas of groups on these brokers, the preferred leader first.
+   * Assigns Raft groups to brokers, listed with the preferred leader first.
    *
-   * @throws IllegalArgumentException if a broker is not registered in this state
+   * @throws IllegalArgumentException if a broker is not registered
    */
   public static MetadataCommand setTargets(
       MetadataState state, Map<RaftGroupId, List<Integer>> brokersByGroup) {
     SetTargets.Builder targets = SetTargets.newBuilder();
-    brokersByGroup.forEach(
-        (key, brokers) -> {
-          PartitionTarget.Builder target =
-              PartitionTarget.newBuilder()
-                  .setTopicId(key.topicBytes())
-                  .setPartition(key.partition());
-          for (int id : brokers) {
-            BrokerEntry broker = state.broker(id);
-            if (broker == null) {
-              throw new IllegalArgumentException("there is no broker " + id + " in this cluster");
-            }
-            target.addReplicas(
-                AssignedReplica.newBuilder()
-                    .setBroker(id)
-                    .setIncarnation(Uuids.toBytes(broker.incarnation())));
-          }
-          targets.addTargets(target);
-        });
+    for (var entry : brokersByGroup.entrySet()) {
+      targets.addTargets(target(entry.getKey()).addAllReplicas(assign(state, entry.getValue())));
+    }
     return MetadataCommand.newBuilder().setSetTargets(targets).build();
   }
 
-  /** What these groups had before their last change; no group = all that change. */
+  /** Pairs each broker id with its registered data directory. */
+  public static List<AssignedReplica> assign(MetadataState state, List<Integer> brokers) {
+    List<AssignedReplica> replicas = new ArrayList<>();
+    for (int id : brokers) {
+      if (state.broker(id) == null) {
+        throw new IllegalArgumentException("there is no broker " + id + " in this cluster");
+      }
+      ByteString incarnation = Uuids.toBytes(state.broker(id).incarnation());
+      replicas.add(AssignedReplica.newBuilder().setBroker(id).setIncarnation(incarnation).build());
+    }
+    return replicas;
+  }
+
+  private static PartitionTarget.Builder target(RaftGroupId key) {
+    return PartitionTarget.newBuilder().setTopicId(key.topicBytes()).setPartition(key.partition());
+  }
+
+  /** Cancels the reassignment of the given groups, or of all groups if none is given. */
   public static MetadataCommand cancelTargets(Collection<RaftGroupId> groups) {
     SetTargets.Builder targets = SetTargets.newBuilder().setCancel(true);
-    groups.forEach(
-        key ->
-            targets.addTargets(
-                PartitionTarget.newBuilder()
-                    .setTopicId(key.topicBytes())
-                    .setPartition(key.partition())));
+    groups.forEach(key -> targets.addTargets(target(key)));
     return MetadataCommand.newBuilder().setSetTargets(targets).build();
   }
 
@@ -142,10 +140,10 @@ public final class MetadataCommands {
   }
 
   /**
-   * A group goes on with the log of one replica alone.
+   * Recovers a Raft group from a single replica.
    *
-   * @param term newest one that it has seen
-   * @param lastIdx of the group as it was when that was decided
+   * @param term highest term that the survivor has seen
+   * @param lastIdx the group's {@link PartitionEntry#lastIdx} when the survivor was chosen
    */
   public static MetadataCommand lossAccepted(
       RaftGroupId key, RaftMember survivor, long term, int lastIdx, String text) {
@@ -169,7 +167,7 @@ public final class MetadataCommands {
         .build();
   }
 
-  /** Without assignments: the leader of the metadata group chooses them. */
+  /** Creates a topic. The metadata leader adds the replica placement. */
   public static MetadataCommand createTopic(String name, UUID id, TopicSettings settings) {
     return MetadataCommand.newBuilder()
         .setCreateTopic(
@@ -177,14 +175,14 @@ public final class MetadataCommands {
         .build();
   }
 
-  /** With an empty id the leader of the metadata group fills in that of the present topic. */
+  /** Deletes a topic. If {@code id} is empty, the metadata leader looks it up by name. */
   public static MetadataCommand deleteTopic(String name, ByteString id) {
     return MetadataCommand.newBuilder()
         .setDeleteTopic(DeleteTopic.newBuilder().setName(name).setId(id))
         .build();
   }
 
-  /** With an empty id the leader of the metadata group fills in that of the present topic. */
+  /** Alters a topic. If {@code id} is empty, the metadata leader looks it up by name. */
   public static MetadataCommand alterTopic(String name, ByteString id, TopicChanges changes) {
     return MetadataCommand.newBuilder()
         .setAlterTopic(AlterTopic.newBuilder().setName(name).setId(id).setChanges(changes))
@@ -193,26 +191,23 @@ public final class MetadataCommands {
 
   public static MetadataCommand replicasStarted(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    ReplicasStarted.Builder started =
-        ReplicasStarted.newBuilder().setBroker(broker).setIncarnation(Uuids.toBytes(incarnation));
-    replicas.forEach(replica -> started.addReplicas(replica.toKey()));
-    return MetadataCommand.newBuilder().setReplicasStarted(started).build();
+    return MetadataCommand.newBuilder()
+        .setReplicasStarted(report(broker, incarnation, replicas))
+        .build();
   }
 
   public static MetadataCommand replicasRemoved(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    ReplicasRemoved.Builder removed =
-        ReplicasRemoved.newBuilder().setBroker(broker).setIncarnation(Uuids.toBytes(incarnation));
-    replicas.forEach(replica -> removed.addReplicas(replica.toKey()));
-    return MetadataCommand.newBuilder().setReplicasRemoved(removed).build();
+    return MetadataCommand.newBuilder()
+        .setReplicasRemoved(report(broker, incarnation, replicas))
+        .build();
   }
 
   public static MetadataCommand replicasLost(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    ReplicasLost.Builder lost =
-        ReplicasLost.newBuilder().setBroker(broker).setIncarnation(Uuids.toBytes(incarnation));
-    replicas.forEach(replica -> lost.addReplicas(replica.toKey()));
-    return MetadataCommand.newBuilder().setReplicasLost(lost).build();
+    return MetadataCommand.newBuilder()
+        .setReplicasLost(report(broker, incarnation, replicas))
+        .build();
   }
 
   public static MetadataCommand allocateProducerIds(int broker, int count) {
@@ -225,5 +220,13 @@ public final class MetadataCommands {
     return MetadataCommand.newBuilder()
         .setSetFeatureLevel(SetFeatureLevel.newBuilder().setLevel(level))
         .build();
+  }
+
+  private static ReplicaReport.Builder report(
+      int broker, UUID incarnation, Collection<ReplicaId> replicas) {
+    return ReplicaReport.newBuilder()
+        .setBroker(broker)
+        .setIncarnation(Uuids.toBytes(incarnation))
+        .addAllReplicas(replicas.stream().map(ReplicaId::toKey).toList());
   }
 }

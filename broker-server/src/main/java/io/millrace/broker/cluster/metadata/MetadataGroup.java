@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.cluster.message.CreateTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.raft.ProposalCallback;
@@ -20,17 +21,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This broker's replica of the metadata group.
+ * The state machine of the metadata Raft group. It applies committed commands to a {@link
+ * MetadataState} and publishes the result. An entry that this version cannot read stops the
+ * replica.
  *
- * <p>Owns: the newest local {@link MetadataState} and the proposals made here.
- *
- * <p>Threads: {@link ReplicaStateMachine} methods on the group's FSM thread; all else from any
- * thread, without blocking. Results of proposals and listeners run on the FSM thread (failures on
- * any) and must not block it.
- *
- * <p>Durability: a result that shows here is committed; the log and the checkpoint keep it.
- *
- * <p>Errors: an entry that this version cannot read throws, which stops the replica.
+ * <p>{@link ReplicaStateMachine} methods run on the apply thread. All other methods are thread-safe
+ * and non-blocking. Listeners and proposal callbacks run on the apply thread and must not block.
  */
 public final class MetadataGroup implements ReplicaStateMachine {
 
@@ -39,26 +35,25 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataGroup.class);
 
-  /** Is told of changes; must not block or throw. */
+  /** Receives changes. Must not block or throw. */
   public interface Listener {
-    /** The local state or the leadership is another one than before. */
+    /** Called after the state or the leader has changed. */
     void metadataChanged();
   }
 
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
   private final Object proposeLock = new Object();
   private volatile RaftGroup raft;
-  // What the replica has applied: written by its FSM thread, emptied before a new one begins.
+  // Written by the apply thread, and reset when the replica restarts.
   private volatile MetadataState applied = MetadataState.EMPTY;
-  // What readers see: the same, except while a restarted replica replays.
+  // The published state. It is ahead of the applied state while a restarted replica replays.
   private volatile MetadataState state = MetadataState.EMPTY;
   private volatile long startedTerm;
   private volatile int leader;
   private volatile String failure;
-  // FSM thread only: the state changed since the last applyBatchEnd.
+  // Whether the current apply batch changed the state. Apply thread only.
   private boolean changed;
 
-  /** A proposal made here and not decided yet. */
   private static final class Pending implements ProposalCallback {
     final CompletableFuture<ProposalOutcome> outcome = new CompletableFuture<>();
 
@@ -69,9 +64,8 @@ public final class MetadataGroup implements ReplicaStateMachine {
   }
 
   /**
-   * The replica starts anew in this process and will restore or replay everything. Until it is as
-   * far as before, {@link #state} stays what it was: that was committed, and to go back would make
-   * topics disappear that exist.
+   * Prepares for a replay after the replica restarts within this process. {@link #state} keeps its
+   * value until the replay catches up, so that existing topics do not disappear.
    */
   public void replicaRestarts() {
     startedTerm = 0;
@@ -81,7 +75,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     notifyListeners();
   }
 
-  /** Gives the group through which this state machine proposes; before it can lead. */
+  /** Sets the Raft group used for proposals. */
   public void attach(RaftGroup group) {
     raft = group;
   }
@@ -94,64 +88,60 @@ public final class MetadataGroup implements ReplicaStateMachine {
     listeners.remove(listener);
   }
 
-  /** The newest state that this broker has applied; its index never goes back. */
+  /** Returns the latest applied state. Its index never decreases within a process. */
   public MetadataState state() {
     return state;
   }
 
-  /** True if this broker leads and has applied everything that earlier leaders committed. */
+  /** Returns whether this broker is the leader and has applied all entries of earlier terms. */
   public boolean isReady() {
     return startedTerm != 0;
   }
 
-  /** Term in which this broker leads and is ready; 0 = it does not. */
+  /** Returns the current term if {@link #isReady}, or 0. */
   public long readyTerm() {
     return startedTerm;
   }
 
-  /** True if, besides, a majority was heard within the leader lease: the state is fresh. */
+  /** Returns whether this broker is ready and holds a leader lease, so its state is up to date. */
   public boolean isFresh() {
     RaftGroup group = raft;
     return isReady() && group != null && group.hasQuorumContact();
   }
 
-  /** Broker id of the known leader; 0 = none. */
+  /** Returns the leader's broker id, or 0 if unknown. */
   public int leader() {
     return leader;
   }
 
-  /** Brokers of the group's voters, as this broker knows them; empty while it knows none. */
+  /** Returns the voters in the local Raft configuration, which may be empty. */
   public List<Integer> memberBrokers() {
     RaftGroup group = raft;
     return group == null ? List.of() : group.memberBrokers();
   }
 
-  /** No replica of the group has started on this broker since its start. */
+  /** Returns whether the local replica has yet to start. */
   public boolean isWithoutReplica() {
     return raft == null;
   }
 
-  /** Why the replica stopped; null while it runs. */
+  /** Returns the reason why the replica stopped, or null. */
   public String failure() {
     return failure;
   }
 
-  /**
-   * Proposes a command as it is. Its sender must have filled what a leader fills.
-   *
-   * @return completed exactly once, at the latest when this replica stops leading or stops
-   */
+  /** Proposes a prepared command. The future completes no later than the end of the leadership. */
   public CompletableFuture<ProposalOutcome> propose(MetadataCommand command) {
     return propose(command, startedTerm);
   }
 
-  /** As {@link #propose(MetadataCommand)}, in this term or not at all. */
+  /** Proposes a command only if this broker is still the leader in the given term. */
   public CompletableFuture<ProposalOutcome> propose(MetadataCommand command, long term) {
     Pending pending = new Pending();
     synchronized (proposeLock) {
       RaftGroup group = raft;
       if (term == 0 || term != startedTerm || group == null) {
-        pending.failed(new ProposalFailure(true, "this broker does not lead the metadata group"));
+        pending.failed(new ProposalFailure(true, "this broker is not the metadata leader"));
       } else {
         group.propose(MetadataCommands.toBatch(command), term, pending);
       }
@@ -171,10 +161,24 @@ public final class MetadataGroup implements ReplicaStateMachine {
     changed = true;
     MetadataResult result = step.result();
     if (!MetadataResults.isDone(result)) {
-      LOG.info("metadata entry {} was refused: {}", index, result.getErrorText());
+      LOG.info("Rejected metadata entry {}: {}", index, result.getErrorText());
+    } else if (local != null) {
+      logTopicChange(command);
     }
     if (local instanceof Pending pending) {
       pending.outcome.complete(new ProposalOutcome.Applied(result));
+    }
+  }
+
+  /** Logs on the proposing broker only, so that replaying the log does not repeat the message. */
+  private static void logTopicChange(MetadataCommand command) {
+    if (command.hasCreateTopic()) {
+      CreateTopic topic = command.getCreateTopic();
+      LOG.info("Created topic {} with id {}", topic.getName(), Uuids.of(topic.getId()));
+    } else if (command.hasAlterTopic()) {
+      LOG.info("Changed the settings of topic {}", command.getAlterTopic().getName());
+    } else if (command.hasDeleteTopic()) {
+      LOG.info("Deleted topic {}", command.getDeleteTopic().getName());
     }
   }
 
@@ -184,7 +188,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     }
   }
 
-  /** Null for an entry that is no command and changes nothing. */
+  /** Decodes an entry, or returns null for a no-op. */
   private static MetadataCommand commandOf(long index, ByteBuffer batch) {
     try {
       ControlRecord record = ControlBatch.decode(batch);
@@ -195,15 +199,10 @@ public final class MetadataGroup implements ReplicaStateMachine {
         return MetadataCommand.parseFrom(record.value());
       }
       throw new IllegalStateException(
-          "entry "
-              + index
-              + " of the metadata group has type "
-              + record.code()
-              + " in version "
-              + record.version()
-              + ", which this broker does not know: upgrade it");
+          "metadata entry %s has unknown type %s, version %s; upgrade this broker"
+              .formatted(index, record.code(), record.version()));
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
-      throw new IllegalStateException("entry " + index + " of the metadata group is unreadable", e);
+      throw new IllegalStateException("metadata entry " + index + " is unreadable", e);
     }
   }
 
@@ -218,7 +217,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   @Override
   public void leaderStarted(long term) {
     startedTerm = term;
-    LOG.info("leads the metadata group in term {}, {}", term, state);
+    LOG.info("Became the metadata leader in term {} ({})", term, state);
     notifyListeners();
   }
 
@@ -249,7 +248,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     long last = restored.index() - restored.skipped();
     if (last > index) {
       throw new IllegalStateException(
-          "metadata image of entry " + last + " in a checkpoint of entry " + index);
+          "checkpoint at index " + index + " contains metadata of later index " + last);
     }
     applied = restored;
     publish();
@@ -261,7 +260,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     failure = reason;
     startedTerm = 0;
     leader = 0;
-    LOG.error("the metadata replica of this broker stopped: {}", reason);
+    LOG.error("The metadata replica stopped: {}", reason);
     notifyListeners();
   }
 }

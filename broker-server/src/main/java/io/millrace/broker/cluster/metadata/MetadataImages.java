@@ -4,18 +4,17 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.BrokerImage;
 import io.millrace.broker.cluster.message.DeletedTopicImage;
-import io.millrace.broker.cluster.message.LossImage;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionImage;
 import io.millrace.broker.cluster.message.RemainingReplica;
 import io.millrace.broker.cluster.message.ReplicaImage;
-import io.millrace.broker.cluster.message.ReplicaMembership;
 import io.millrace.broker.cluster.message.ReplicaName;
+import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import java.util.List;
 
-/** {@link MetadataState} to and from its image; every list is written in the order of its keys. */
+/** Converts a {@link MetadataState} to and from its checkpoint image. Lists are sorted by key. */
 final class MetadataImages {
 
   private MetadataImages() {}
@@ -34,15 +33,9 @@ final class MetadataImages {
     if (state.metadataGroup() != null) {
       image.setMetadataGroup(toImage(state.metadataGroup()));
     }
-    state
-        .losses()
-        .forEach(
-            loss ->
-                image.addLosses(
-                    LossImage.newBuilder()
-                        .setIndex(loss.index())
-                        .setGroup(loss.group())
-                        .setText(loss.text())));
+    for (AcceptedLoss loss : state.losses()) {
+      image.addLossesBuilder().setIndex(loss.index()).setGroup(loss.group()).setText(loss.text());
+    }
     return image.build();
   }
 
@@ -61,13 +54,7 @@ final class MetadataImages {
     draft.nextProducerId = image.getNextProducerId();
     image.getBrokersList().forEach(b -> draft.brokers.put(b.getId(), of(b)));
     image.getTopicsList().forEach(t -> draft.putTopic(of(t)));
-    image
-        .getDeletedList()
-        .forEach(
-            d -> {
-              DeletedTopic topic = of(d);
-              draft.deleted.put(topic.id(), topic);
-            });
+    image.getDeletedList().forEach(d -> draft.deleted.put(Uuids.of(d.getId()), of(d)));
     image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
     if (image.hasMetadataGroup()) {
       draft.metadataGroup = of(image.getMetadataGroup());
@@ -118,11 +105,11 @@ final class MetadataImages {
     PartitionImage.Builder image = PartitionImage.newBuilder();
     partition.replicas().forEach(replica -> image.addReplicas(toImage(replica)));
     if (!partition.initialVoters().equals(brokersOf(partition.replicas()))) {
-      image.addAllFounders(partition.initialVoters());
+      image.addAllInitialVoters(partition.initialVoters());
     }
     partition.removed().forEach(replica -> image.addRemoved(toImage(replica)));
     if (partition.soleSurvivor() != null) {
-      image.setAlone(
+      image.setSoleSurvivor(
           ReplicaName.newBuilder()
               .setBroker(partition.soleSurvivor().broker())
               .setIdx(partition.soleSurvivor().idx()));
@@ -130,7 +117,7 @@ final class MetadataImages {
     return image
         .setLastIdx(partition.lastIdx())
         .setChangeTerm(partition.changeTerm())
-        .addAllBefore(partition.previousBrokers())
+        .addAllPreviousBrokers(partition.previousBrokers())
         .build();
   }
 
@@ -138,13 +125,13 @@ final class MetadataImages {
     List<ReplicaEntry> replicas = replicas(image.getReplicasList());
     return new PartitionEntry(
         replicas,
-        image.getFoundersCount() == 0 ? brokersOf(replicas) : image.getFoundersList(),
+        image.getInitialVotersCount() == 0 ? brokersOf(replicas) : image.getInitialVotersList(),
         image.getLastIdx(),
         image.getChangeTerm(),
-        image.getBeforeList(),
+        image.getPreviousBrokersList(),
         replicas(image.getRemovedList()),
-        image.hasAlone()
-            ? new RaftMember(image.getAlone().getBroker(), image.getAlone().getIdx())
+        image.hasSoleSurvivor()
+            ? new RaftMember(image.getSoleSurvivor().getBroker(), image.getSoleSurvivor().getIdx())
             : null);
   }
 
@@ -173,11 +160,11 @@ final class MetadataImages {
         .setIncarnation(Uuids.toBytes(replica.incarnation()))
         .setIdx(replica.idx())
         .setStarted(replica.started())
-        .setPlace(
+        .setRole(
             switch (replica.role()) {
-              case VOTER -> ReplicaMembership.PLACE_VOTER;
-              case LEAVING -> ReplicaMembership.PLACE_LEAVING;
-              case LEARNER -> ReplicaMembership.PLACE_LEARNER;
+              case VOTER -> TargetRole.ROLE_VOTER;
+              case LEAVING -> TargetRole.ROLE_LEAVING;
+              case LEARNER -> TargetRole.ROLE_LEARNER;
             })
         .build();
   }
@@ -188,10 +175,10 @@ final class MetadataImages {
         Uuids.of(image.getIncarnation()),
         image.getIdx(),
         image.getStarted(),
-        switch (image.getPlace()) {
-          case PLACE_VOTER -> Role.VOTER;
-          case PLACE_LEAVING -> Role.LEAVING;
-          case PLACE_LEARNER -> Role.LEARNER;
+        switch (image.getRole()) {
+          case ROLE_VOTER -> Role.VOTER;
+          case ROLE_LEAVING -> Role.LEAVING;
+          case ROLE_LEARNER -> Role.LEARNER;
           case UNRECOGNIZED ->
               throw new IllegalArgumentException(
                   "the metadata was written by a newer broker: upgrade this one");

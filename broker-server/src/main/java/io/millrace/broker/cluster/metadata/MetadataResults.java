@@ -10,11 +10,7 @@ public final class MetadataResults {
 
   private MetadataResults() {}
 
-  static MetadataResult done(long index) {
-    return MetadataResult.newBuilder().setIndex(index).build();
-  }
-
-  /** An error of a command that is not in the log (or about which that is unknown). */
+  /** Returns an error for a command that has no known log index. */
   public static MetadataResult error(ErrorCode code, String text) {
     return error(0, code, text);
   }

@@ -3,6 +3,7 @@ package io.millrace.broker.cluster.metadata;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -11,33 +12,34 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
-import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
-import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
- * The whole state of the metadata group at one index: brokers, topics and their target placement,
- * deleted topics that still have directories somewhere, producer ids, groups, feature level.
+ * An immutable snapshot of the cluster metadata: brokers, topics, replica assignments, tombstones,
+ * producer ids, consumer groups and the feature level.
  *
- * <p>Owns: immutable data; applying a command gives a new state. What is derived from a state and a
- * command depends on nothing else: no clock, no setting, no random number, so every replica gets
- * the same.
- *
- * <p>Threads: any.
+ * <p>{@link #apply} is deterministic. It uses no clock, configuration or randomness, so all
+ * replicas reach the same state.
  */
 public final class MetadataState {
 
-  /** Level of the first release; each later level allows more types of log entries. */
+  /**
+   * The initial feature level. Each later level enables new types of log entries (compare KIP-584).
+   */
   public static final int FIRST_FEATURE_LEVEL = 1;
 
-  /** From this level on groups may be in the log, and their commands in the logs of partitions. */
+  /** Enables consumer groups. */
   public static final int GROUPS_FEATURE_LEVEL = 2;
 
-  /** From this level on a replica whose directory and votes are lost may be replaced. */
+  /** Enables replacing a replica that lost both its directory and its hard state. */
   public static final int LOST_REPLICAS_FEATURE_LEVEL = 3;
 
-  /** Producer ids begin here, so that 0 in a message never is one. */
+  /** The highest level that this version supports. */
+  public static final int MAX_FEATURE_LEVEL = LOST_REPLICAS_FEATURE_LEVEL;
+
+  /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;
 
   public static final MetadataState EMPTY = new MetadataState(new Draft());
@@ -54,10 +56,10 @@ public final class MetadataState {
   private final PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
-  /** A new state and what the command's sender is told. */
+  /** The state after a command, and the command's result. */
   public record Step(MetadataState state, MetadataResult result) {}
 
-  /** The fields of a state while it is built. */
+  /** A mutable copy of the state, from which the next state is built. */
   static final class Draft {
     long index;
     long skipped;
@@ -89,6 +91,16 @@ public final class MetadataState {
       }
     }
 
+    /** Removes the matching replicas from a tombstone, and the tombstone once it is empty. */
+    void removeDeleted(UUID topicId, Predicate<DeletedTopic.Remaining> gone) {
+      deleted.computeIfPresent(
+          topicId,
+          (id, topic) -> {
+            var left = topic.remaining().stream().filter(gone.negate()).toList();
+            return left.isEmpty() ? null : new DeletedTopic(id, topic.name(), left);
+          });
+    }
+
     MetadataState build() {
       return new MetadataState(this);
     }
@@ -109,50 +121,53 @@ public final class MetadataState {
   }
 
   /**
-   * Applies the command of one log entry. Everything is checked again here, whatever its proposer
-   * checked: other commands may have come in between.
+   * Applies the command of one log entry. The command is validated again, because the state may
+   * have changed since it was proposed. A rejected command only advances the index.
    *
-   * @param entryIndex of the log
-   * @throws IllegalArgumentException if the index does not grow or the command is of no known kind;
-   *     both stop the replica
+   * @throws IllegalArgumentException if the entry was already applied or the command is unknown
    */
   public Step apply(long entryIndex, MetadataCommand command) {
-    if (entryIndex + skipped <= index) {
+    long next = entryIndex + skipped;
+    if (next <= index) {
       throw new IllegalArgumentException(
-          "metadata entry " + entryIndex + " after entry " + (index - skipped) + " was applied");
+          "cannot apply metadata entry " + entryIndex + " after entry " + (index - skipped));
     }
-    return MetadataTransitions.apply(this, entryIndex + skipped, command);
+    try {
+      Draft draft = draft(next);
+      MetadataResult.Builder result = MetadataTransitions.apply(this, draft, command);
+      return new Step(draft.build(), result.setIndex(draft.index).build());
+    } catch (CommandRejectedException e) {
+      return new Step(draft(next).build(), MetadataResults.error(next, e.code(), e.getMessage()));
+    }
   }
 
-  /** This state at a later index with some fields changed; maps are copied before the change. */
-  MetadataState changed(long newIndex, Consumer<Draft> change) {
+  /** Returns a mutable copy with a new index. */
+  Draft draft(long newIndex) {
     Draft draft = new Draft();
     draft.index = newIndex;
     draft.skipped = skipped;
     draft.featureLevel = featureLevel;
     draft.nextProducerId = nextProducerId;
-    draft.brokers = new TreeMap<>((SortedMap<Integer, BrokerEntry>) brokers);
-    draft.topics = new TreeMap<>((SortedMap<String, TopicEntry>) topics);
+    draft.brokers = new TreeMap<>(brokers);
+    draft.topics = new TreeMap<>(topics);
     draft.namesById = new HashMap<>(namesById);
-    draft.deleted = new TreeMap<>((SortedMap<UUID, DeletedTopic>) deleted);
-    draft.groups = new TreeMap<>((SortedMap<String, ConsumerGroupEntry>) groups);
+    draft.deleted = new TreeMap<>(deleted);
+    draft.groups = new TreeMap<>(groups);
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
-    change.accept(draft);
-    return draft.build();
+    return draft;
   }
 
   /**
-   * Number of the last applied metadata command; the same on every broker in the same state. It is
-   * the index of its entry and {@link #skipped}, and never goes back.
+   * Returns the log index of the last applied command plus {@link #skipped}. It never decreases.
    */
   public long index() {
     return index;
   }
 
   /**
-   * Numbers that recoveries have left out. What is lost with the newest metadata may have had
-   * higher ones than the log that is gone on with, and clients, brokers and claims remember those.
+   * Returns the offset that unsafe recoveries added to the index. Clients and brokers may remember
+   * indexes from the lost part of the log, so those are never reused.
    */
   long skipped() {
     return skipped;
@@ -166,58 +181,60 @@ public final class MetadataState {
     return nextProducerId;
   }
 
-  /** By id, ascending. */
+  /** Returns the registered brokers, sorted by id. */
   public Collection<BrokerEntry> brokers() {
     return brokers.values();
   }
 
-  /** Null if no such broker is registered. */
+  /** Returns the broker, or null if it is not registered. */
   public BrokerEntry broker(int id) {
     return brokers.get(id);
   }
 
-  /** By name, ascending. */
+  /** Returns the topics, sorted by name. */
   public Collection<TopicEntry> topics() {
     return topics.values();
   }
 
-  /** Null if there is no such topic. */
+  /** Returns the topic, or null. */
   public TopicEntry topic(String name) {
     return topics.get(name);
   }
 
-  /** Null if there is no such topic. */
+  /** Returns the topic, or null. */
   public TopicEntry topic(UUID id) {
     String name = namesById.get(id);
     return name == null ? null : topics.get(name);
   }
 
-  /** Deleted topics of which something may be left on some broker; by id. */
+  /** Returns the tombstones of deleted topics, sorted by id. */
   public Collection<DeletedTopic> deleted() {
     return deleted.values();
   }
 
-  /** Null if the topic was not deleted, or nothing of it is left. */
+  /** Returns the topic's tombstone, or null. */
   public DeletedTopic deleted(UUID id) {
     return deleted.get(id);
   }
 
-  /** Consumer groups by name, without what partitions know of them. */
+  /** Returns the consumer groups by name. Their offsets are stored in the partitions. */
   public NavigableMap<String, ConsumerGroupEntry> groups() {
     return groups;
   }
 
-  /** Target of the metadata group itself; null while no founder has registered. */
+  /**
+   * Returns the target membership of the metadata group, or null until an initial voter registers.
+   */
   public PartitionEntry metadataGroup() {
     return metadataGroup;
   }
 
-  /** What operators accepted as possibly lost and nobody has cleared; oldest first. */
+  /** Returns the unsafe recoveries that have not been cleared, oldest first. */
   public List<AcceptedLoss> losses() {
     return losses;
   }
 
-  /** Target of a group, or null if there is no such group. */
+  /** Returns the target membership of a Raft group, or null if it does not exist. */
   public PartitionEntry group(RaftGroupId key) {
     if (key.isMetadata()) {
       return metadataGroup;
@@ -226,7 +243,7 @@ public final class MetadataState {
     return topic == null ? null : topic.partition(key.partition());
   }
 
-  /** All groups: the metadata group, then the partitions by topic name and number. */
+  /** Lists all Raft groups: the metadata group, then the partitions by topic name and number. */
   public List<RaftGroupId> groupKeys() {
     List<RaftGroupId> keys = new ArrayList<>();
     if (metadataGroup != null) {
@@ -240,18 +257,48 @@ public final class MetadataState {
     return keys;
   }
 
-  /** How many replicas a partition of this topic shall have. */
+  /** Returns a name for messages, such as {@code orders-2}. Falls back to the Raft group name. */
+  public String nameOf(RaftGroupId id) {
+    DeletedTopic tombstone = deleted(id.topicId());
+    String topic = tombstone != null ? tombstone.name() : namesById.get(id.topicId());
+    return topic == null ? id.groupName() : topic + "-" + id.partition();
+  }
+
+  /** Returns whether the broker is registered with the given data directory. */
+  public boolean isRegistered(int brokerId, ByteString incarnation) {
+    BrokerEntry broker = broker(brokerId);
+    return broker != null && Uuids.toBytes(broker.incarnation()).equals(incarnation);
+  }
+
+  /** Returns whether the replica's data directory is still registered. */
+  boolean isRegistered(ReplicaEntry replica) {
+    return isRegistered(replica.broker(), Uuids.toBytes(replica.incarnation()));
+  }
+
+  /** Decodes the id of a Raft group, rejecting the command if the group does not exist. */
+  RaftGroupId requireGroup(ByteString topicId, int partition) {
+    RaftGroupId id = RaftGroupId.of(topicId, partition);
+    if (id == null || group(id) == null) {
+      throw new CommandRejectedException(
+          ErrorCode.UNKNOWN_PARTITION, "partition %d of that topic does not exist", partition);
+    }
+    return id;
+  }
+
+  /** Returns the replication factor of a partition. */
   int replicasOf(RaftGroupId key) {
     return topic(key.topicId()).settings().getReplicas();
   }
 
-  /** The whole state as bytes; equal states give equal bytes. */
+  /** Serializes the state. Equal states produce equal bytes. */
   public ByteString image() {
     return MetadataImages.toImage(this).toByteString();
   }
 
   /**
-   * @throws IllegalArgumentException if the bytes are no image
+   * Parses the output of {@link #image}.
+   *
+   * @throws IllegalArgumentException if the image is malformed
    */
   public static MetadataState ofImage(ByteString image) {
     return MetadataImages.parse(image);
@@ -279,14 +326,7 @@ public final class MetadataState {
 
   @Override
   public String toString() {
-    return "metadata at "
-        + index
-        + ": "
-        + brokers.size()
-        + " brokers, "
-        + topics.size()
-        + " topics, "
-        + deleted.size()
-        + " deleted topics with directories left";
+    return "metadata index %s, %s brokers, %s topics"
+        .formatted(index, brokers.size(), topics.size());
   }
 }

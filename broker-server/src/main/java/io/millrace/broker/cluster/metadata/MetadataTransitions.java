@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.AssignedReplica;
@@ -9,275 +10,196 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
-import io.millrace.broker.cluster.message.SetFeatureLevel;
-import io.millrace.broker.cluster.metadata.MetadataState.Step;
+import io.millrace.broker.cluster.metadata.MetadataState.Draft;
+import io.millrace.broker.cluster.metadata.group.RemoveGroup;
+import io.millrace.broker.cluster.metadata.group.UpdateGroup;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
 import java.util.UUID;
-import java.util.stream.IntStream;
 
 /**
- * What each command does to a {@link MetadataState}; see there for the rules. Limits that a setting
- * or a later version could change are checked by the proposer ({@link TopicSettingsRules}) and not
- * here, because all replicas must decide alike.
+ * Applies metadata commands. Each transition reads the previous state and changes a draft of the
+ * next one, or throws {@link CommandRejectedException}.
+ *
+ * <p>All replicas must decide alike, so limits that may differ between versions are checked before
+ * proposing instead. See {@link TopicSettingsRules}.
  */
-public final class MetadataTransitions {
+final class MetadataTransitions {
 
   private MetadataTransitions() {}
 
-  static Step apply(MetadataState state, long index, MetadataCommand command) {
-    return switch (command.getCommandCase()) {
-      case REGISTER_BROKER -> BrokerTransitions.register(state, index, command.getRegisterBroker());
-      case CREATE_TOPIC -> createTopic(state, index, command.getCreateTopic());
-      case DELETE_TOPIC -> deleteTopic(state, index, command.getDeleteTopic());
-      case ALTER_TOPIC -> alterTopic(state, index, command.getAlterTopic());
-      case REPLICAS_STARTED ->
-          ReplicaTransitions.started(state, index, command.getReplicasStarted());
-      case REPLICAS_REMOVED ->
-          ReplicaTransitions.removed(state, index, command.getReplicasRemoved());
-      case REPLICAS_LOST -> ReplicaTransitions.lost(state, index, command.getReplicasLost());
+  static MetadataResult.Builder apply(MetadataState state, Draft draft, MetadataCommand command) {
+    MetadataResult.Builder result = MetadataResult.newBuilder();
+    switch (command.getCommandCase()) {
+      case CREATE_TOPIC -> result.setTopicId(createTopic(state, draft, command.getCreateTopic()));
+      case ALTER_TOPIC -> result.setTopicId(alterTopic(state, draft, command.getAlterTopic()));
+      case DELETE_TOPIC -> result.setTopicId(deleteTopic(state, draft, command.getDeleteTopic()));
       case ALLOCATE_PRODUCER_IDS ->
-          allocateProducerIds(state, index, command.getAllocateProducerIds());
-      case SET_FEATURE_LEVEL -> setFeatureLevel(state, index, command.getSetFeatureLevel());
-      case UPDATE_GROUP -> GroupTransitions.update(state, index, command.getUpdateGroup());
-      case REMOVE_GROUP -> GroupTransitions.remove(state, index, command.getRemoveGroup());
-      case SET_TARGETS -> ReassignmentTransitions.setTargets(state, index, command.getSetTargets());
+          result.setProducerIds(allocateProducerIds(draft, command.getAllocateProducerIds()));
+      case SET_FEATURE_LEVEL -> setFeatureLevel(draft, command.getSetFeatureLevel().getLevel());
+      case UPDATE_GROUP -> updateConsumerGroup(draft, command.getUpdateGroup());
+      case REMOVE_GROUP -> removeConsumerGroup(draft, command.getRemoveGroup());
+      case REGISTER_BROKER ->
+          result.setMetadataIdx(
+              BrokerTransitions.register(state, draft, command.getRegisterBroker()));
+      case SET_DRAINING -> BrokerTransitions.setDraining(state, draft, command.getSetDraining());
+      case FORGET_BROKER -> BrokerTransitions.forget(state, draft, command.getForgetBroker());
+      case REPLICAS_STARTED ->
+          ReplicaTransitions.started(state, draft, command.getReplicasStarted());
+      case REPLICAS_REMOVED ->
+          ReplicaTransitions.removed(state, draft, command.getReplicasRemoved());
+      case REPLICAS_LOST -> ReplicaTransitions.lost(state, draft, command.getReplicasLost());
+      case SET_TARGETS -> ReassignmentTransitions.setTargets(state, draft, command.getSetTargets());
       case CLAIM_CHANGES ->
-          ReassignmentTransitions.claimChanges(state, index, command.getClaimChanges());
+          ReassignmentTransitions.claimChanges(state, draft, command.getClaimChanges());
       case REPLICAS_LEFT ->
-          ReassignmentTransitions.replicasLeft(state, index, command.getReplicasLeft());
-      case SET_DRAINING -> BrokerTransitions.setDraining(state, index, command.getSetDraining());
-      case FORGET_BROKER -> BrokerTransitions.forget(state, index, command.getForgetBroker());
-      case LOSS_ACCEPTED -> BrokerTransitions.lossAccepted(state, index, command.getLossAccepted());
-      case COMMAND_NOT_SET ->
+          ReassignmentTransitions.replicasLeft(state, draft, command.getReplicasLeft());
+      case LOSS_ACCEPTED ->
+          ReassignmentTransitions.lossAccepted(state, draft, command.getLossAccepted());
+      default ->
           throw new IllegalArgumentException(
-              "metadata entry "
-                  + index
-                  + " is a command that this version does not know; it was written by a newer"
-                  + " broker: upgrade this one");
-    };
+              "metadata entry " + draft.index + " was written by a newer broker; upgrade this one");
+    }
+    return result;
   }
 
-  static Step refused(MetadataState state, long index, ErrorCode code, String text) {
-    return unchanged(state, index, MetadataResults.error(index, code, text));
-  }
-
-  static Step unchanged(MetadataState state, long index, MetadataResult result) {
-    return new Step(state.changed(index, draft -> {}), result);
-  }
-
-  private static Step createTopic(MetadataState state, long index, CreateTopic command) {
-    if (command.getName().isEmpty() || !Uuids.isUuid(command.getId())) {
-      return refused(
-          state, index, ErrorCode.REJECTED, "a topic needs a name and an id of 16 bytes");
+  private static ByteString createTopic(MetadataState state, Draft draft, CreateTopic command) {
+    String name = command.getName();
+    if (name.isEmpty() || !Uuids.isUuid(command.getId())) {
+      throw new CommandRejectedException("a topic needs a name and an id of 16 bytes");
     }
     UUID id = Uuids.of(command.getId());
-    MetadataResult done =
-        MetadataResult.newBuilder().setIndex(index).setTopicId(command.getId()).build();
-    TopicEntry sameName = state.topic(command.getName());
-    if (sameName != null) {
-      return sameName.id().equals(id)
-          ? unchanged(state, index, done)
-          : refused(state, index, ErrorCode.TOPIC_EXISTS, existsText(sameName));
+    TopicEntry existing = state.topic(name);
+    if (existing != null) {
+      if (!existing.id().equals(id)) {
+        throw CommandRejectedException.topicExists(existing);
+      }
+      return command.getId(); // A duplicate of an applied command.
     }
     if (state.topic(id) != null || state.deleted(id) != null) {
-      return refused(
-          state,
-          index,
-          ErrorCode.REJECTED,
-          "topic id " + id + " was used before: choose a new one");
+      throw new CommandRejectedException("topic id %s was used before; choose a new one", id);
     }
-    List<PartitionEntry> partitions = new ArrayList<>(command.getAssignmentsCount());
-    for (PartitionAssignment assignment : command.getAssignmentsList()) {
-      String reason = faultOf(state, assignment, command.getSettings().getReplicas());
-      if (reason != null) {
-        return refused(
-            state, index, ErrorCode.NOT_READY, "partition " + partitions.size() + ": " + reason);
-      }
-      partitions.add(entryOf(assignment));
+    TopicSettings settings = command.getSettings();
+    List<PartitionEntry> partitions =
+        command.getAssignmentsList().stream()
+            .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
+            .toList();
+    if (partitions.isEmpty() || partitions.size() != settings.getPartitions()) {
+      throw new CommandRejectedException(
+          "topic %s has %d partitions but assignments for %d",
+          name, settings.getPartitions(), partitions.size());
     }
-    if (partitions.isEmpty() || partitions.size() != command.getSettings().getPartitions()) {
-      return refused(
-          state,
-          index,
-          ErrorCode.REJECTED,
-          "topic "
-              + command.getName()
-              + " has "
-              + command.getSettings().getPartitions()
-              + " partitions but assignments for "
-              + partitions.size());
-    }
-    TopicEntry topic =
-        new TopicEntry(command.getName(), id, command.getSettings(), partitions, index);
-    return new Step(state.changed(index, draft -> draft.putTopic(topic)), done);
+    draft.putTopic(new TopicEntry(name, id, settings, partitions, draft.index));
+    return command.getId();
   }
 
-  public static String existsText(TopicEntry topic) {
-    return "topic "
-        + topic.name()
-        + " exists already: id "
-        + topic.id()
-        + ", "
-        + topic.partitions().size()
-        + " partitions, "
-        + topic.settings().getReplicas()
-        + " replicas";
-  }
-
-  /** What makes a placement impossible now, or null; its proposer may have seen older brokers. */
-  private static String faultOf(MetadataState state, PartitionAssignment assignment, int replicas) {
-    if (assignment.getReplicasCount() == 0 || assignment.getReplicasCount() != replicas) {
-      return "placed on " + assignment.getReplicasCount() + " brokers instead of " + replicas;
+  /** Rejections are retriable, because the brokers may have changed since the placement. */
+  private static PartitionEntry newPartition(
+      MetadataState state, PartitionAssignment assignment, int replicationFactor) {
+    int count = assignment.getReplicasCount();
+    if (count == 0 || count != replicationFactor) {
+      throw new CommandRejectedException(
+          ErrorCode.NOT_READY, "placed on %d brokers instead of %d", count, replicationFactor);
     }
-    Set<Integer> seen = new HashSet<>();
-    for (AssignedReplica replica : assignment.getReplicasList()) {
-      BrokerEntry broker = state.broker(replica.getBroker());
-      if (broker == null
-          || !Uuids.isUuid(replica.getIncarnation())
-          || !broker.incarnation().equals(Uuids.of(replica.getIncarnation()))) {
-        return "placed on broker "
-            + replica.getBroker()
-            + ", which is not registered with that data directory";
-      }
-      if (!seen.add(replica.getBroker())) {
-        return "placed twice on broker " + replica.getBroker();
-      }
-    }
-    return null;
-  }
-
-  private static PartitionEntry entryOf(PartitionAssignment assignment) {
     return new PartitionEntry(
-        assignment.getReplicasList().stream()
-            .map(r -> new ReplicaEntry(r.getBroker(), Uuids.of(r.getIncarnation()), 0, false))
+        resolve(state, assignment.getReplicasList(), ErrorCode.NOT_READY).stream()
+            .map(broker -> new ReplicaEntry(broker.id(), broker.incarnation(), 0, false))
             .toList());
   }
 
-  private static Step alterTopic(MetadataState state, long index, AlterTopic command) {
-    TopicEntry topic = state.topic(command.getName());
-    if (topic == null
-        || !Uuids.isUuid(command.getId())
-        || !topic.id().equals(Uuids.of(command.getId()))) {
-      return refused(state, index, ErrorCode.UNKNOWN_TOPIC, unknownText(command.getName()));
+  /** Looks up the brokers of an assignment, which must be distinct and registered. */
+  static List<BrokerEntry> resolve(
+      MetadataState state, List<AssignedReplica> replicas, ErrorCode errorCode) {
+    List<BrokerEntry> brokers = new ArrayList<>();
+    for (AssignedReplica replica : replicas) {
+      int id = replica.getBroker();
+      if (!state.isRegistered(id, replica.getIncarnation())) {
+        throw new CommandRejectedException(
+            errorCode, "broker %d is not registered with the assigned data directory; retry", id);
+      }
+      if (brokers.contains(state.broker(id))) {
+        throw new CommandRejectedException(errorCode, "broker %d is named twice", id);
+      }
+      brokers.add(state.broker(id));
     }
-    TopicEntry altered =
-        topic.with(TopicSettingsRules.changed(topic.settings(), command.getChanges()));
-    return new Step(
-        state.changed(index, draft -> draft.putTopic(altered)),
-        MetadataResult.newBuilder().setIndex(index).setTopicId(command.getId()).build());
+    return brokers;
   }
 
-  private static Step deleteTopic(MetadataState state, long index, DeleteTopic command) {
+  private static ByteString alterTopic(MetadataState state, Draft draft, AlterTopic command) {
+    TopicEntry topic = state.topic(command.getName());
+    if (topic == null || !Uuids.toBytes(topic.id()).equals(command.getId())) {
+      throw CommandRejectedException.unknownTopic(command.getName());
+    }
+    draft.putTopic(topic.with(TopicSettingsRules.changed(topic.settings(), command.getChanges())));
+    return command.getId();
+  }
+
+  private static ByteString deleteTopic(MetadataState state, Draft draft, DeleteTopic command) {
     TopicEntry topic = state.topic(command.getName());
     boolean idGiven = Uuids.isUuid(command.getId());
     if (topic == null && !idGiven) {
-      return refused(state, index, ErrorCode.UNKNOWN_TOPIC, unknownText(command.getName()));
+      throw CommandRejectedException.unknownTopic(command.getName());
     }
     if (topic == null || (idGiven && !topic.id().equals(Uuids.of(command.getId())))) {
-      // The very topic was there when the command was proposed: somebody else's delete, or the
-      // first attempt of this one, has won. Topics of the same name with another id stay.
-      return unchanged(
-          state,
-          index,
-          MetadataResult.newBuilder().setIndex(index).setTopicId(command.getId()).build());
+      return command.getId(); // Already deleted. A newer topic with the same name is kept.
     }
     List<DeletedTopic.Remaining> remaining = new ArrayList<>();
     for (int p = 0; p < topic.partitions().size(); p++) {
-      PartitionEntry partition = topic.partitions().get(p);
-      for (ReplicaEntry replica : partition.replicas()) {
+      for (ReplicaEntry replica : topic.partition(p).replicas()) {
         remaining.add(new DeletedTopic.Remaining(p, replica));
       }
-      for (ReplicaEntry replica : partition.removed()) {
+      for (ReplicaEntry replica : topic.partition(p).removed()) {
         remaining.add(new DeletedTopic.Remaining(p, replica));
       }
+      String group = ReplicaId.groupName(topic.id(), p);
+      draft.losses.removeIf(loss -> loss.group().equals(group));
     }
-    // Of a data directory that is gone nobody would ever report that nothing is left.
-    remaining.removeIf(r -> !isHeld(state, r.replica()));
-    DeletedTopic deleted = new DeletedTopic(topic.id(), topic.name(), remaining);
-    return new Step(
-        state.changed(
-            index,
-            draft -> {
-              draft.removeTopic(topic);
-              // Nobody could say any more that they were seen.
-              draft.losses.removeIf(loss -> isOf(topic, loss));
-              if (!remaining.isEmpty()) {
-                draft.deleted.put(deleted.id(), deleted);
-              }
-            }),
-        MetadataResult.newBuilder().setIndex(index).setTopicId(Uuids.toBytes(topic.id())).build());
+    draft.removeTopic(topic);
+    draft.deleted.put(topic.id(), new DeletedTopic(topic.id(), topic.name(), remaining));
+    // Replicas in a lost data directory would never be reported as removed.
+    draft.removeDeleted(topic.id(), r -> !state.isRegistered(r.replica()));
+    return Uuids.toBytes(topic.id());
   }
 
-  private static boolean isOf(TopicEntry topic, AcceptedLoss loss) {
-    return IntStream.range(0, topic.partitions().size())
-        .anyMatch(p -> loss.group().equals(ReplicaId.groupName(topic.id(), p)));
-  }
-
-  private static boolean isHeld(MetadataState state, ReplicaEntry replica) {
-    BrokerEntry broker = state.broker(replica.broker());
-    return broker != null && replica.isOn(broker.id(), broker.incarnation());
-  }
-
-  public static String unknownText(String name) {
-    return "there is no topic "
-        + name
-        + ": it was never created, or is deleted already; see `topic list`";
-  }
-
-  private static Step allocateProducerIds(
-      MetadataState state, long index, AllocateProducerIds command) {
+  private static ProducerIdBlock allocateProducerIds(Draft draft, AllocateProducerIds command) {
+    long first = draft.nextProducerId;
     int count = command.getCount();
-    if (count < 1 || state.nextProducerId() > Long.MAX_VALUE - count) {
-      return refused(
-          state,
-          index,
-          ErrorCode.REJECTED,
-          "cannot give " + count + " producer ids from " + state.nextProducerId() + " on");
+    if (count < 1 || first > Long.MAX_VALUE - count) {
+      throw new CommandRejectedException("cannot allocate %d producer ids from %d", count, first);
     }
-    return new Step(
-        state.changed(index, draft -> draft.nextProducerId += count),
-        MetadataResult.newBuilder()
-            .setIndex(index)
-            .setProducerIds(
-                ProducerIdBlock.newBuilder().setFirst(state.nextProducerId()).setCount(count))
-            .build());
+    draft.nextProducerId += count;
+    return ProducerIdBlock.newBuilder().setFirst(first).setCount(count).build();
   }
 
-  private static Step setFeatureLevel(MetadataState state, long index, SetFeatureLevel command) {
-    int level = command.getLevel();
-    if (level < state.featureLevel()) {
-      return refused(
-          state,
-          index,
-          ErrorCode.REJECTED,
-          "feature level "
-              + level
-              + " is below the present "
-              + state.featureLevel()
-              + ": a level is never taken back");
+  private static void setFeatureLevel(Draft draft, int level) {
+    if (level < draft.featureLevel) {
+      throw new CommandRejectedException(
+          "cannot lower the feature level from %d to %d", draft.featureLevel, level);
     }
-    for (BrokerEntry broker : state.brokers()) {
-      if (broker.maxFeatureLevel() < level) {
-        return refused(
-            state,
-            index,
-            ErrorCode.REJECTED,
-            "broker "
-                + broker.id()
-                + " (version "
-                + broker.version()
-                + ") understands feature level "
-                + broker.maxFeatureLevel()
-                + ", not "
-                + level
-                + ": upgrade it first");
-      }
+    for (BrokerEntry broker : draft.brokers.values()) {
+      BrokerTransitions.requireFeatureLevel(broker, level, ErrorCode.REJECTED);
     }
-    return new Step(
-        state.changed(index, draft -> draft.featureLevel = level), MetadataResults.done(index));
+    draft.featureLevel = level;
+  }
+
+  private static void updateConsumerGroup(Draft draft, UpdateGroup command) {
+    String name = command.getGroup();
+    requireEpoch(draft, name, command.getExpectedEpoch());
+    draft.groups.put(name, ConsumerGroupEntry.apply(draft.groups.get(name), draft.index, command));
+  }
+
+  private static void removeConsumerGroup(Draft draft, RemoveGroup command) {
+    requireEpoch(draft, command.getGroup(), command.getExpectedEpoch());
+    draft.groups.remove(command.getGroup());
+  }
+
+  private static void requireEpoch(Draft draft, String name, long expected) {
+    ConsumerGroupEntry group = draft.groups.get(name);
+    long epoch = group == null ? 0 : group.epoch();
+    if (epoch != expected) {
+      throw new CommandRejectedException("group %s is at epoch %d, not %d", name, epoch, expected);
+    }
   }
 }

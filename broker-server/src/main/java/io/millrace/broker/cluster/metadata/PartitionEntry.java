@@ -3,22 +3,21 @@ package io.millrace.broker.cluster.metadata;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.UUID;
+import java.util.function.Predicate;
 
 /**
- * The target of one Raft group, and what is left of earlier targets.
+ * The target membership of a Raft group. Only {@code replicas} matters until the group is
+ * reassigned.
  *
- * @param replicas wanted ones first, of which the first is the preferred leader, then those that
- *     leave; never empty
- * @param initialVoters brokers of the first replicas, which have idx 0: the configuration with
- *     which the group began, whatever became of it since. A founder that starts late must not begin
- *     with any other, or it could found a group of its own
- * @param lastIdx highest idx that was given out; each is given out once
- * @param changeTerm of the leader that changes the members; what older ones report counts no more
- * @param previousBrokers brokers before the change that is under way, preferred leader first; empty
- *     without a change that can be undone
- * @param removed in no configuration any more; the proof that their directories may be deleted
- * @param soleSurvivor a majority was lost, and this replica makes itself the only member; null = no
+ * @param replicas the preferred leader, then the other voters, then learners and leaving replicas
+ * @param initialVoters brokers in the group's first configuration. A replica with idx 0 must
+ *     bootstrap with exactly these, or it could form a separate group.
+ * @param lastIdx highest idx assigned so far
+ * @param changeTerm term of the leader that may change the membership; older leaders are fenced
+ * @param previousBrokers the assignment that cancelling restores, or empty
+ * @param removed replicas that have left the configuration and whose directories may be deleted
+ * @param soleSurvivor the replica that must make itself the only voter in an unsafe recovery, or
+ *     null
  */
 public record PartitionEntry(
     List<ReplicaEntry> replicas,
@@ -39,7 +38,7 @@ public record PartitionEntry(
     removed = removed.stream().sorted(BY_NAME).toList();
   }
 
-  /** A new group. */
+  /** Creates the entry of a new Raft group. */
   public PartitionEntry(List<ReplicaEntry> replicas) {
     this(
         replicas,
@@ -51,7 +50,7 @@ public record PartitionEntry(
         null);
   }
 
-  /** The replica on a broker, the newest one if there is one that leaves beside it; or null. */
+  /** Returns the newest replica on a broker, or null. */
   public ReplicaEntry onBroker(int broker) {
     ReplicaEntry found = null;
     for (ReplicaEntry replica : replicas) {
@@ -62,23 +61,9 @@ public record PartitionEntry(
     return found;
   }
 
-  /** Null if there is none. */
+  /** Returns the replica, or null. */
   public ReplicaEntry replica(int broker, int idx) {
-    return find(replicas, broker, idx);
-  }
-
-  /** What was removed of a data directory and may still be there, or null. */
-  public ReplicaEntry removedOn(int broker, UUID incarnation) {
-    for (ReplicaEntry replica : removed) {
-      if (replica.isOn(broker, incarnation)) {
-        return replica;
-      }
-    }
-    return null;
-  }
-
-  private static ReplicaEntry find(List<ReplicaEntry> list, int broker, int idx) {
-    for (ReplicaEntry replica : list) {
+    for (ReplicaEntry replica : replicas) {
       if (replica.broker() == broker && replica.idx() == idx) {
         return replica;
       }
@@ -86,21 +71,27 @@ public record PartitionEntry(
     return null;
   }
 
-  /** Those that shall vote, the preferred leader first. */
+  /** Returns the target voters, preferred leader first. */
   public List<ReplicaEntry> voters() {
     return replicas.stream().filter(r -> r.role() == ReplicaEntry.Role.VOTER).toList();
+  }
+
+  public List<Integer> voterBrokers() {
+    return voters().stream().map(ReplicaEntry::broker).toList();
   }
 
   public List<ReplicaEntry> leaving() {
     return replicas.stream().filter(ReplicaEntry::isLeaving).toList();
   }
 
-  /** True of a replica that was given its name and left for good. */
+  /**
+   * Returns whether the idx was assigned in the past and the replica is no longer in the target.
+   */
   public boolean isRetired(int broker, int idx) {
     return idx <= lastIdx && replica(broker, idx) == null;
   }
 
-  /** A change of its members is under way. */
+  /** Returns whether a replica is still waiting to be removed. */
   public boolean isChanging() {
     return replicas.stream().anyMatch(ReplicaEntry::isLeaving);
   }
@@ -139,5 +130,9 @@ public record PartitionEntry(
   PartitionEntry withSoleSurvivor(RaftMember survivor) {
     return new PartitionEntry(
         replicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, survivor);
+  }
+
+  PartitionEntry withoutRemoved(Predicate<ReplicaEntry> gone) {
+    return withRemoved(removed.stream().filter(gone.negate()).toList());
   }
 }

@@ -3,10 +3,10 @@ package io.millrace.broker.cluster.metadata;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.raft.ProposalFailure;
 
-/** How a proposal of a metadata command at this broker ended. */
+/** The outcome of proposing a metadata command. */
 public sealed interface ProposalOutcome {
 
-  /** It is committed and applied; the result may still be a refusal. */
+  /** The command was committed and applied. Its result may still be an error. */
   record Applied(MetadataResult result) implements ProposalOutcome {}
 
   record Failed(ProposalFailure failure) implements ProposalOutcome {}

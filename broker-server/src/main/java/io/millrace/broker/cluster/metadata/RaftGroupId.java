@@ -3,12 +3,14 @@ package io.millrace.broker.cluster.metadata;
 import com.google.protobuf.ByteString;
 import java.util.UUID;
 
-/** A Raft group: a partition, or the metadata group, which belongs to no topic. */
+/** Identifies a Raft group: either a partition or the metadata group. */
 public record RaftGroupId(UUID topicId, int partition) implements Comparable<RaftGroupId> {
 
   public static final RaftGroupId METADATA = new RaftGroupId(new UUID(0, 0), 0);
 
-  /** Null if the id is none; empty = the metadata group. */
+  /**
+   * Decodes an id, or returns null if it is malformed. An empty topic id means the metadata group.
+   */
   static RaftGroupId of(ByteString topicId, int partition) {
     if (topicId.isEmpty()) {
       return METADATA;
@@ -20,7 +22,7 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
     return equals(METADATA);
   }
 
-  /** Name of the Raft group. */
+  /** Returns the name used in Raft messages and on disk. */
   public String groupName() {
     return isMetadata() ? MetadataGroup.NAME : ReplicaId.groupName(topicId, partition);
   }

@@ -2,7 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import java.util.Comparator;
 
-/** A replica as its group knows it. */
+/** Identifies a replica within its Raft group. See {@link ReplicaEntry} for {@code idx}. */
 public record RaftMember(int broker, int idx) implements Comparable<RaftMember> {
 
   private static final Comparator<RaftMember> ORDER =
@@ -17,7 +17,7 @@ public record RaftMember(int broker, int idx) implements Comparable<RaftMember> 
     return ORDER.compare(this, other);
   }
 
-  /** As the Raft group writes it. */
+  /** Returns the JRaft peer id. */
   @Override
   public String toString() {
     return "b" + broker + ":0" + (idx == 0 ? "" : ":" + idx);

@@ -1,219 +1,201 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.cluster.message.AssignedReplica;
 import io.millrace.broker.cluster.message.ClaimChanges;
 import io.millrace.broker.cluster.message.GroupTerm;
+import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetTargets;
-import io.millrace.broker.cluster.metadata.MetadataState.Step;
+import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeMap;
 
 /**
- * What changes the target of existing groups does to a {@link MetadataState}.
+ * Applies the commands that change the membership of existing Raft groups.
  *
- * <p>A replica that shall go stays in the target as LEAVING until a leader of its group says that
- * the configuration lacks it, and only then may its directory go. Leaders work on a copy of this
- * state that can be old, so one could add a replica again that another just reported as gone. The
- * claim forbids that: before a leader changes members in its term it commits a claim and waits
- * until its copy contains it; reports of leaders of older terms count no more from then on.
+ * <p>A replica stays {@code LEAVING} until its group's leader reports that it has left the
+ * configuration. Only then is its directory deleted. A new leader with stale metadata could add it
+ * back just as the old leader reports it. To prevent that, a leader commits a claim for its term
+ * before changing anything, and reports from other terms are rejected.
  */
 final class ReassignmentTransitions {
 
+  /** Added to the index by a metadata recovery. It exceeds any plausible number of lost entries. */
+  static final long SKIPPED_BY_RECOVERY = 1_000_000_000;
+
   private ReassignmentTransitions() {}
 
-  /** A change that cannot be done; the whole command is refused. */
-  private static final class Refused extends Exception {
-    private static final long serialVersionUID = 1;
-    private final ErrorCode code;
-
-    Refused(ErrorCode code, String text) {
-      super(text, null, false, false);
-      this.code = code;
+  static void setTargets(MetadataState state, Draft draft, SetTargets command) {
+    if (command.getCancel() && command.getTargetsCount() == 0) {
+      state.groupKeys().forEach(id -> cancel(state, draft, id));
+    }
+    for (PartitionTarget target : command.getTargetsList()) {
+      RaftGroupId id = state.requireGroup(target.getTopicId(), target.getPartition());
+      if (command.getCancel()) {
+        cancel(state, draft, id);
+      } else {
+        draft.putGroup(id, reassign(state, id, validate(state, id, target)));
+      }
     }
   }
 
-  static Step setTargets(MetadataState state, long index, SetTargets command) {
-    TreeMap<RaftGroupId, PartitionEntry> changed = new TreeMap<>();
-    try {
-      if (command.getCancel() && command.getTargetsCount() == 0) {
-        for (RaftGroupId key : state.groupKeys()) {
-          cancel(state, key, changed);
-        }
+  private static List<BrokerEntry> validate(
+      MetadataState state, RaftGroupId id, PartitionTarget target) {
+    List<BrokerEntry> brokers =
+        MetadataTransitions.resolve(state, target.getReplicasList(), ErrorCode.REJECTED);
+    for (BrokerEntry broker : brokers) {
+      if (broker.draining() && !isAssigned(state.group(id), broker)) {
+        throw new CommandRejectedException(
+            "broker %d is being decommissioned and takes no new replicas", broker.id());
       }
-      for (PartitionTarget target : command.getTargetsList()) {
-        RaftGroupId key = RaftGroupId.of(target.getTopicId(), target.getPartition());
-        if (key == null || state.group(key) == null) {
-          throw new Refused(
-              ErrorCode.UNKNOWN_PARTITION,
-              "there is no partition " + target.getPartition() + " of that topic any more");
-        }
-        if (command.getCancel()) {
-          cancel(state, key, changed);
-        } else {
-          changed.put(key, retargeted(state, key, brokersOf(state, key, target)));
-        }
-      }
-    } catch (Refused refused) {
-      return MetadataTransitions.refused(state, index, refused.code, refused.getMessage());
     }
-    return done(state, index, changed);
-  }
-
-  private static Step done(
-      MetadataState state, long index, TreeMap<RaftGroupId, PartitionEntry> changed) {
-    return new Step(
-        state.changed(index, draft -> changed.forEach(draft::putGroup)),
-        MetadataResults.done(index));
-  }
-
-  private static List<BrokerEntry> brokersOf(
-      MetadataState state, RaftGroupId key, PartitionTarget target) throws Refused {
-    PartitionEntry entry = state.group(key);
-    List<BrokerEntry> brokers = new ArrayList<>();
-    Set<Integer> seen = new HashSet<>();
-    for (AssignedReplica replica : target.getReplicasList()) {
-      BrokerEntry broker = state.broker(replica.getBroker());
-      if (broker == null
-          || !Uuids.isUuid(replica.getIncarnation())
-          || !broker.incarnation().equals(Uuids.of(replica.getIncarnation()))) {
-        throw new Refused(
-            ErrorCode.REJECTED,
-            "broker "
-                + replica.getBroker()
-                + " is not registered with the data directory that the plan names: plan again");
-      }
-      if (!seen.add(broker.id())) {
-        throw new Refused(ErrorCode.REJECTED, key + ": broker " + broker.id() + " is named twice");
-      }
-      if (broker.draining() && !hasPlace(entry, broker)) {
-        throw new Refused(
-            ErrorCode.REJECTED,
-            "broker " + broker.id() + " is being decommissioned and takes no new replicas");
-      }
-      brokers.add(broker);
-    }
-    int wanted = key.isMetadata() ? oddOf(brokers.size()) : state.replicasOf(key);
-    if (brokers.size() != wanted) {
-      throw new Refused(
-          ErrorCode.REJECTED,
-          key + ": " + brokers.size() + " brokers are named for " + wanted + " replicas");
+    // The metadata group may have any odd number of voters.
+    int required = id.isMetadata() ? brokers.size() | 1 : state.replicasOf(id);
+    if (brokers.size() != required) {
+      throw new CommandRejectedException(
+          "%s: %d brokers are named for %d replicas", state.nameOf(id), brokers.size(), required);
     }
     return brokers;
   }
 
-  /** The metadata group has an odd number of voters, so that one more is no loss. */
-  private static int oddOf(int count) {
-    return count % 2 == 1 ? count : count + 1;
-  }
-
-  private static boolean hasPlace(PartitionEntry entry, BrokerEntry broker) {
-    return entry.replicas().stream()
+  private static boolean isAssigned(PartitionEntry group, BrokerEntry broker) {
+    return group.replicas().stream()
         .anyMatch(r -> r.isOn(broker.id(), broker.incarnation()) && !r.isLeaving());
   }
 
-  private static void cancel(
-      MetadataState state, RaftGroupId key, TreeMap<RaftGroupId, PartitionEntry> changed) {
-    PartitionEntry entry = state.group(key);
-    List<BrokerEntry> brokers = new ArrayList<>();
-    for (int id : entry.previousBrokers()) {
-      if (state.broker(id) != null) {
-        brokers.add(state.broker(id));
-      }
-    }
-    // With a broker that was forgotten meanwhile there is nothing to go back to.
-    if (!entry.previousBrokers().isEmpty() && brokers.size() == entry.previousBrokers().size()) {
-      changed.put(key, retargeted(state, key, brokers));
+  /** Restores the previous assignment, unless one of its brokers has been forgotten since. */
+  private static void cancel(MetadataState state, Draft draft, RaftGroupId id) {
+    List<Integer> previous = state.group(id).previousBrokers();
+    if (!previous.isEmpty() && previous.stream().allMatch(b -> state.broker(b) != null)) {
+      draft.putGroup(id, reassign(state, id, previous.stream().map(state::broker).toList()));
     }
   }
 
-  /**
-   * The target for these brokers: what they have already stays what it is, others get a new idx.
-   */
-  static PartitionEntry retargeted(
-      MetadataState state, RaftGroupId key, List<BrokerEntry> brokers) {
-    PartitionEntry entry = state.group(key);
-    List<ReplicaEntry> wanted = new ArrayList<>();
-    List<ReplicaEntry> others = new ArrayList<>(entry.replicas());
-    int lastIdx = entry.lastIdx();
+  /** Makes the brokers the target voters. Existing replicas keep their idx. */
+  private static PartitionEntry reassign(
+      MetadataState state, RaftGroupId id, List<BrokerEntry> brokers) {
+    PartitionEntry group = state.group(id);
+    List<ReplicaEntry> replicas = new ArrayList<>();
+    List<ReplicaEntry> others = new ArrayList<>(group.replicas());
+    int lastIdx = group.lastIdx();
     for (BrokerEntry broker : brokers) {
-      ReplicaEntry present = entry.onBroker(broker.id());
-      if (present != null && present.isOn(broker.id(), broker.incarnation())) {
-        others.remove(present);
-        wanted.add(present.withRole(Role.VOTER));
+      ReplicaEntry existing = group.onBroker(broker.id());
+      if (existing != null && state.isRegistered(existing)) {
+        others.remove(existing);
+        replicas.add(existing.withRole(Role.VOTER));
       } else {
-        wanted.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false));
+        replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false));
       }
     }
     for (ReplicaEntry other : others) {
-      boolean learns = key.isMetadata() && !other.isLeaving();
-      wanted.add(other.withRole(learns ? Role.LEARNER : Role.LEAVING));
+      boolean learner = id.isMetadata() && !other.isLeaving();
+      replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
-    PartitionEntry changed = entry.withReplicas(wanted).withLastIdx(lastIdx);
-    if (!changed.isChanging() || key.isMetadata()) {
+    PartitionEntry changed = group.withReplicas(replicas).withLastIdx(lastIdx);
+    if (!changed.isChanging() || id.isMetadata()) {
       return changed.withPreviousBrokers(List.of());
     }
-    return entry.isChanging()
-        ? changed
-        : changed.withPreviousBrokers(entry.voters().stream().map(ReplicaEntry::broker).toList());
+    return group.isChanging() ? changed : changed.withPreviousBrokers(group.voterBrokers());
   }
 
-  static Step claimChanges(MetadataState state, long index, ClaimChanges command) {
-    TreeMap<RaftGroupId, PartitionEntry> changed = new TreeMap<>();
-    for (GroupTerm group : command.getGroupsList()) {
-      RaftGroupId key = RaftGroupId.of(group.getTopicId(), group.getPartition());
-      PartitionEntry entry = key == null ? null : state.group(key);
-      if (entry != null && group.getTerm() > entry.changeTerm()) {
-        // Whoever leads, the group has a leader: nobody has to make itself the only member now.
-        changed.put(key, entry.withChangeTerm(group.getTerm()).withSoleSurvivor(null));
+  static void claimChanges(MetadataState state, Draft draft, ClaimChanges command) {
+    for (GroupTerm claim : command.getGroupsList()) {
+      RaftGroupId id = RaftGroupId.of(claim.getTopicId(), claim.getPartition());
+      PartitionEntry group = id == null ? null : state.group(id);
+      if (group != null && claim.getTerm() > group.changeTerm()) {
+        // The group has a leader again, which completes any unsafe recovery.
+        draft.putGroup(id, group.withChangeTerm(claim.getTerm()).withSoleSurvivor(null));
       }
     }
-    return done(state, index, changed);
   }
 
-  static Step replicasLeft(MetadataState state, long index, ReplicasLeft command) {
-    GroupTerm group = command.getGroup();
-    RaftGroupId key = RaftGroupId.of(group.getTopicId(), group.getPartition());
-    PartitionEntry entry = key == null ? null : state.group(key);
-    if (entry == null) {
-      return MetadataTransitions.refused(
-          state, index, ErrorCode.UNKNOWN_PARTITION, "there is no such partition any more");
-    }
-    if (group.getTerm() != entry.changeTerm()) {
-      return MetadataTransitions.refused(
-          state,
-          index,
+  static void replicasLeft(MetadataState state, Draft draft, ReplicasLeft command) {
+    GroupTerm leader = command.getGroup();
+    RaftGroupId id = state.requireGroup(leader.getTopicId(), leader.getPartition());
+    PartitionEntry group = state.group(id);
+    if (leader.getTerm() != group.changeTerm()) {
+      throw new CommandRejectedException(
           ErrorCode.STALE_TERM,
-          key
-              + ": the leader of term "
-              + group.getTerm()
-              + " reports, the one of term "
-              + entry.changeTerm()
-              + " changes its members");
+          "%s: the report is from term %d, but term %d has claimed membership changes",
+          state.nameOf(id),
+          leader.getTerm(),
+          group.changeTerm());
     }
-    List<ReplicaEntry> stay = new ArrayList<>(entry.replicas());
-    List<ReplicaEntry> removed = new ArrayList<>(entry.removed());
+    List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
+    List<ReplicaEntry> removed = new ArrayList<>(group.removed());
     for (ReplicaName name : command.getReplicasList()) {
-      ReplicaEntry left = entry.replica(name.getBroker(), name.getIdx());
-      if (left != null && left.isLeaving() && stay.size() > 1) {
-        stay.remove(left);
-        BrokerEntry broker = state.broker(left.broker());
-        // A directory that is gone with its broker's earlier life will never be reported as gone.
-        if (broker != null && left.isOn(broker.id(), broker.incarnation())) {
+      ReplicaEntry left = group.replica(name.getBroker(), name.getIdx());
+      if (left != null && left.isLeaving() && replicas.size() > 1) {
+        replicas.remove(left);
+        if (state.isRegistered(left)) { // Otherwise there is no directory left to delete.
           removed.add(left);
         }
       }
     }
-    PartitionEntry changed = entry.withReplicas(stay).withRemoved(removed);
-    TreeMap<RaftGroupId, PartitionEntry> one = new TreeMap<>();
-    one.put(key, changed.isChanging() ? changed : changed.withPreviousBrokers(List.of()));
-    return done(state, index, one);
+    PartitionEntry changed = group.withReplicas(replicas).withRemoved(removed);
+    draft.putGroup(id, changed.isChanging() ? changed : changed.withPreviousBrokers(List.of()));
+  }
+
+  /** Starts an unsafe recovery from a single replica, or clears the warning about one. */
+  static void lossAccepted(MetadataState state, Draft draft, LossAccepted command) {
+    RaftGroupId id = state.requireGroup(command.getTopicId(), command.getPartition());
+    if (command.getClear()) {
+      draft.losses.removeIf(loss -> loss.group().equals(id.groupName()));
+      return;
+    }
+    PartitionEntry group = state.group(id);
+    ReplicaName name = command.getSurvivor();
+    ReplicaEntry survivor = group.replica(name.getBroker(), name.getIdx());
+    if (survivor == null) {
+      throw new CommandRejectedException(
+          "%s no longer has that replica on broker %d", state.nameOf(id), name.getBroker());
+    }
+    // Repeating a recovery would cut off the replicas added since the first one.
+    if (!id.isMetadata() && group.lastIdx() != command.getLastIdx()) {
+      throw new CommandRejectedException(
+          "the replicas of %s have changed; check its status again", state.nameOf(id));
+    }
+    draft.losses.add(new AcceptedLoss(draft.index, id.groupName(), command.getText()));
+    // Continue from the survivor's term, even if a lost leader had claimed a higher one.
+    PartitionEntry recovered =
+        recoverFrom(state, group, survivor).withChangeTerm(command.getTerm());
+    if (id.isMetadata()) {
+      // The survivor has already reset the configuration in order to commit this command.
+      draft.putGroup(id, recovered);
+      draft.index += SKIPPED_BY_RECOVERY;
+      draft.skipped += SKIPPED_BY_RECOVERY;
+    } else {
+      draft.putGroup(id, recovered.withSoleSurvivor(RaftMember.of(survivor)));
+    }
+  }
+
+  /**
+   * Keeps the survivor and replaces every other replica with a new one on the same broker. An old
+   * replica that returns is quarantined and cannot vote in the recovered group.
+   */
+  private static PartitionEntry recoverFrom(
+      MetadataState state, PartitionEntry group, ReplicaEntry survivor) {
+    List<ReplicaEntry> replicas = new ArrayList<>();
+    replicas.add(survivor.withRole(Role.VOTER));
+    boolean demoteOneVoter = survivor.role() == Role.LEARNER;
+    int lastIdx = group.lastIdx();
+    for (ReplicaEntry other : group.replicas()) {
+      BrokerEntry broker = state.broker(other.broker());
+      boolean complete = survivor.isLeaving() && replicas.size() >= group.voters().size();
+      if (complete || broker == null || other.isLeaving() || other.broker() == survivor.broker()) {
+        continue;
+      }
+      Role role = other.role();
+      if (demoteOneVoter && role == Role.VOTER) {
+        role = Role.LEARNER;
+        demoteOneVoter = false;
+      }
+      replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false, role));
+    }
+    replicas.sort(BrokerTransitions.BY_ROLE);
+    return group.withReplicas(replicas).withLastIdx(lastIdx).withPreviousBrokers(List.of());
   }
 }

@@ -3,24 +3,24 @@ package io.millrace.broker.cluster.metadata;
 import java.util.UUID;
 
 /**
- * The target of one replica.
+ * A replica in the target membership of a Raft group.
  *
- * @param idx 0 = one of the first replicas of its group, which found it; a later one gets a number
- *     that no replica of the group ever had, and joins with data from a leader
- * @param started false = NEW: nobody has reported its directory, so it may begin empty; true: an
- *     empty directory means that data was lost
+ * @param idx 0 for an initial voter. Every later replica gets a number that is never reused within
+ *     the group, so it cannot be mistaken for an earlier replica on the same broker.
+ * @param started whether its directory has been created. If so, a missing directory means data
+ *     loss.
  */
 public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean started, Role role) {
 
-  /** Incarnation of a founder that has not registered yet, and of a replica without any files. */
+  /** The incarnation of a lost replica, or of an initial voter that has not registered yet. */
   public static final UUID NO_DIRECTORY = new UUID(0, 0);
 
-  /** What a replica shall be in its group. */
+  /** The target role of a replica. */
   public enum Role {
     VOTER,
-    /** A member until the group's leader has taken it out. */
+    /** Remains a member until the leader removes it. */
     LEAVING,
-    /** Gets all entries and has no vote; only in the metadata group. */
+    /** Replicates without voting. Used only in the metadata group. */
     LEARNER
   }
 
@@ -32,7 +32,7 @@ public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean starte
     return role == Role.LEAVING;
   }
 
-  /** True if the group existed before it. */
+  /** Returns whether the replica was added to an existing group. */
   public boolean joins() {
     return idx > 0;
   }
@@ -45,7 +45,7 @@ public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean starte
     return new ReplicaEntry(broker, incarnation, idx, started, newRole);
   }
 
-  /** Its files are lost: it can only be taken out of its group, by the others. */
+  /** Marks a replica whose files are lost for removal. */
   ReplicaEntry asLost() {
     return new ReplicaEntry(broker, NO_DIRECTORY, idx, started, Role.LEAVING);
   }

@@ -4,13 +4,7 @@ import io.millrace.broker.cluster.message.ReplicaKey;
 import java.util.Comparator;
 import java.util.UUID;
 
-/**
- * One replica of this broker. The broker and its incarnation are implied: both belong to the data
- * directory.
- *
- * @param idx counts the lives of this partition on this broker: a lost replica never comes back
- *     under its old idx
- */
+/** Identifies a replica on this broker. See {@link ReplicaEntry} for {@code idx}. */
 public record ReplicaId(UUID topicId, int partition, int idx) implements Comparable<ReplicaId> {
 
   private static final Comparator<ReplicaId> ORDER =
@@ -18,12 +12,15 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
           .thenComparingInt(ReplicaId::partition)
           .thenComparingInt(ReplicaId::idx);
 
-  /** Name of the partition's Raft group and of its directory. */
+  public RaftGroupId group() {
+    return new RaftGroupId(topicId, partition);
+  }
+
+  /** Returns the name of the partition's Raft group and directory. */
   public String groupName() {
     return groupName(topicId, partition);
   }
 
-  /** The same for a partition whose idx on this broker does not matter. */
   public static String groupName(UUID topicId, int partition) {
     return "t-" + topicId + "-" + partition;
   }

@@ -6,9 +6,9 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * A topic with its settings and the target of its partitions.
+ * A topic with its settings and replica assignments.
  *
- * @param createdIndex index of the metadata entry that created it
+ * @param createdIndex metadata index at which it was created
  */
 public record TopicEntry(
     String name,
@@ -21,7 +21,7 @@ public record TopicEntry(
     partitions = List.copyOf(partitions);
   }
 
-  /** Null if there is no such partition. */
+  /** Returns the partition, or null. */
   public PartitionEntry partition(int number) {
     return number >= 0 && number < partitions.size() ? partitions.get(number) : null;
   }

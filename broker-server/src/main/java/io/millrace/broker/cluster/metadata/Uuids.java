@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 
-/** UUIDs as 16 bytes, big endian, the way they stand in every message and in the metadata log. */
+/** Converts UUIDs to and from their 16-byte big-endian wire format. */
 public final class Uuids {
 
   public static final int BYTES = 16;
@@ -18,12 +18,13 @@ public final class Uuids {
   }
 
   /**
-   * @throws IllegalArgumentException if it is not 16 bytes
+   * Decodes a UUID.
+   *
+   * @throws IllegalArgumentException if the length is not 16 bytes
    */
   public static UUID of(ByteString bytes) {
     if (!isUuid(bytes)) {
-      throw new IllegalArgumentException(
-          "a UUID has " + BYTES + " bytes, this one " + bytes.size());
+      throw new IllegalArgumentException("expected a 16-byte UUID, got " + bytes.size() + " bytes");
     }
     ByteBuffer buffer = bytes.asReadOnlyByteBuffer();
     return new UUID(buffer.getLong(), buffer.getLong());

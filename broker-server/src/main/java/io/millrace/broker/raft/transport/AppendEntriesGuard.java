@@ -8,34 +8,30 @@ import java.nio.ByteBuffer;
 import java.util.function.Consumer;
 
 /**
- * Looks at every AppendEntries request before JRaft does.
+ * Validates AppendEntries requests before JRaft handles them, one at a time.
  *
- * <p>Divergence: a leader of the current term holds every committed entry (Raft, section 5.4,
- * Leader Completeness). JRaft answers "stored" for entries at or below its applied index without
- * comparing terms (LogManagerImpl.checkAndResolveConflict), so a leader that lost a committed entry
- * would collect acknowledgements for what nobody stored, and the second loss would be silent. A
- * different term at or below the applied index therefore stops this replica.
+ * <p>A current leader has every committed entry (Leader Completeness, Raft section 5.4). JRaft
+ * relies on this and acknowledges entries up to its applied index without comparing terms ({@code
+ * LogManagerImpl.checkAndResolveConflict}). A leader that lost committed entries would thus get
+ * acks for data that no follower stored. This guard stops the replica instead.
  *
- * <p>Damage on the way: each batch's CRC is checked before it can be acknowledged.
- *
- * <p>Threads: one request at a time.
+ * <p>It also verifies the CRC of each batch.
  */
 public final class AppendEntriesGuard {
 
-  /** What the guard compares with. */
+  /** The state of the local replica. */
   public interface Applied {
     long appliedIndex();
 
-    /** Term of an entry in the log's files; 0 = not there. */
+    /** Returns the term of an entry on disk, or 0 if it is absent. */
     long termAt(long index);
 
     /**
-     * The same as JRaft knows it, which is ahead of the files: they can still hold entries that
-     * were given up for the leader's. May read the disk.
+     * Returns the term according to JRaft, which may have replaced an entry that is still on disk.
+     * May block.
      */
     long newestTermAt(long index);
 
-    /** Newest term that this replica has seen. */
     long currentTerm();
   }
 
@@ -43,14 +39,16 @@ public final class AppendEntriesGuard {
   private final Consumer<String> onDivergence;
 
   /**
-   * @param onDivergence told once per divergent request; must stop the replica
+   * Creates a guard.
+   *
+   * @param onDivergence called for each conflicting request; must stop the replica
    */
   public AppendEntriesGuard(Applied applied, Consumer<String> onDivergence) {
     this.applied = applied;
     this.onDivergence = onDivergence;
   }
 
-  /** Why the request must not reach JRaft, or null. */
+  /** Returns the reason for rejecting the request, or null if it is valid. */
   String refusal(AppendEntriesRequest request) {
     String divergence = divergence(request);
     if (divergence != null) {
@@ -61,11 +59,11 @@ public final class AppendEntriesGuard {
   }
 
   private String divergence(AppendEntriesRequest request) {
-    // Read in this order: an entry of a term is applied only after that term was seen, so a request
-    // of an older leader cannot pass the comparison of terms.
+    // Read the applied index before the term. An entry is applied only after its term was seen, so
+    // a stale leader is never compared with newer entries.
     long appliedIndex = applied.appliedIndex();
     if (request.getTerm() < applied.currentTerm()) {
-      return null; // JRaft refuses a stale leader; its log may differ.
+      return null; // JRaft rejects a stale leader, whose log may differ.
     }
     long index = request.getPrevLogIndex();
     String found = compare(index, request.getPrevLogTerm(), appliedIndex, request);
@@ -87,24 +85,17 @@ public final class AppendEntriesGuard {
     if (own == 0 || own == term) {
       return null;
     }
-    return "divergence: entry "
-        + index
-        + " is committed here in term "
-        + own
-        + ", but "
-        + request.getServerId()
-        + ", leader of term "
-        + request.getTerm()
-        + ", has it in term "
-        + term;
+    return ("divergence: entry %s is committed here in term %s,"
+            + " but %s, leader of term %s, has it in term %s")
+        .formatted(index, own, request.getServerId(), request.getTerm(), term);
   }
 
-  /** True if one of the entries is a batch of records; checked requests only. */
+  /** Returns whether a validated request contains a record batch. */
   static boolean hasRecords(AppendEntriesRequest request) {
     if (!request.hasData()) {
       return false;
     }
-    // A part of a larger array begins where it lies in that array, unless it is sliced.
+    // Slice, because the buffer may not start at position 0.
     ByteBuffer data = request.getData().asReadOnlyByteBuffer().slice();
     int at = 0;
     for (EntryMeta meta : request.getEntriesList()) {
@@ -133,7 +124,7 @@ public final class AppendEntriesGuard {
         if (length < BatchHeader.SIZE
             || BatchHeader.sizeInBytes(batch, 0) != length
             || !BatchHeader.isIntact(batch, 0)) {
-          return "entry " + index + " was damaged on its way from " + request.getServerId();
+          return "entry " + index + " was corrupted in transit from " + request.getServerId();
         }
       }
       data.position(data.position() + length);

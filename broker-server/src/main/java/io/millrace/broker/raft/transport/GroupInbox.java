@@ -1,17 +1,21 @@
 package io.millrace.broker.raft.transport;
 
+import com.alipay.sofa.jraft.error.RaftError;
+import com.google.protobuf.Message;
 import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/**
- * Runs the requests of one group in their order of arrival on a shared pool, one at a time.
- *
- * <p>Threads: any.
- */
+/** Runs the requests of one Raft group in arrival order on a shared pool. Thread-safe. */
 final class GroupInbox {
 
-  /** Tasks of one group in a row before other groups get the thread. */
+  private static final Logger LOG = LoggerFactory.getLogger(GroupInbox.class);
+
+  /** Number of tasks after which the thread is yielded to other groups. */
   private static final int RUN_LENGTH = 16;
 
   private final RaftMessageHandler handler;
@@ -24,51 +28,69 @@ final class GroupInbox {
     this.pool = pool;
   }
 
-  RaftMessageHandler handler() {
-    return handler;
+  void execute(Runnable task) {
+    if (add(task)) {
+      pool.execute(this::run);
+    }
   }
 
-  void execute(Runnable task) {
-    Runnable run = add(task);
-    if (run != null) {
-      pool.execute(run);
-    }
+  /** Queues a task, and returns whether the caller must submit {@link #run} to the pool. */
+  synchronized boolean add(Runnable task) {
+    queue.add(task);
+    return !running;
   }
 
   /**
-   * Adds a task at the end.
-   *
-   * @return what the caller must run on the pool, so that a caller with tasks for many groups needs
-   *     one turn there; null = a run is under way already
+   * Runs queued tasks, unless another thread is doing so. The inbox is claimed here and not on
+   * submission, so that a failed submission cannot leave it claimed forever.
    */
-  Runnable add(Runnable task) {
-    synchronized (queue) {
-      queue.add(task);
+  void run() {
+    synchronized (this) {
       if (running) {
-        return null;
+        return;
       }
       running = true;
     }
-    return this::run;
-  }
-
-  private void run() {
-    for (int i = 0; i < RUN_LENGTH; i++) {
+    try {
       Runnable task;
-      synchronized (queue) {
-        task = queue.poll();
-        if (task == null) {
-          running = false;
-          return;
-        }
-      }
-      try {
+      for (int i = 0; i < RUN_LENGTH && (task = poll()) != null; i++) {
         task.run();
-      } catch (RuntimeException | Error e) {
-        Thread thread = Thread.currentThread();
-        thread.getUncaughtExceptionHandler().uncaughtException(thread, e);
+      }
+    } finally {
+      if (release()) {
+        pool.execute(this::run);
       }
     }
-    pool.execute(this::run);
+  }
+
+  private synchronized Runnable poll() {
+    return queue.poll();
+  }
+
+  /** Releases the claim and returns whether tasks remain. */
+  private synchronized boolean release() {
+    running = false;
+    return !queue.isEmpty();
+  }
+
+  /** Passes a request to the group and ensures a single response. Call this from a queued task. */
+  void dispatch(int sender, Message request, Consumer<Message> responder) {
+    // A node that is shutting down can respond and then throw.
+    AtomicBoolean responded = new AtomicBoolean();
+    Consumer<Message> once =
+        response -> {
+          if (responded.compareAndSet(false, true)) {
+            responder.accept(response);
+          }
+        };
+    try {
+      handler.handle(sender, request, once);
+    } catch (IllegalStateException e) {
+      LOG.debug("Raft request for a replica that is shutting down", e);
+      once.accept(RaftMessages.error(RaftError.EINVAL, "the replica is stopping"));
+    } catch (RuntimeException e) {
+      LOG.error("Failed to handle a Raft request from broker {}", sender, e);
+      once.accept(RaftMessages.error(RaftError.EINTERNAL, "the request failed: " + e));
+    }
   }
 }

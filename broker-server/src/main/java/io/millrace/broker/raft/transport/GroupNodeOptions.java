@@ -8,44 +8,33 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Node options that carry the broker's own parts to the RPC client of a group: JRaft creates that
- * client through a factory which is one per process, while one process can hold several brokers.
+ * Passes broker-specific objects to a Raft group's RPC client. JRaft creates that client with a
+ * process-wide factory, but one process can host several brokers.
  */
 public final class GroupNodeOptions extends NodeOptions {
 
-  private final String groupId;
-  private final PeerNetwork network;
-  private final Supplier<Configuration> members;
-  private final Consumer<ReplicatorGroup> replicators;
+  final String groupId;
+  final PeerNetwork network;
+  final RaftTransport transport;
+  final Supplier<Configuration> members;
+  final Consumer<ReplicatorGroup> replicators;
 
   /**
-   * @param members that get entries
-   * @param replicators is given what JRaft keeps of them, before the node can lead
+   * Creates the options.
+   *
+   * @param members supplies the current configuration
+   * @param replicators receives the node's replicator group before the node can become leader
    */
   public GroupNodeOptions(
       String groupId,
       PeerNetwork network,
+      RaftTransport transport,
       Supplier<Configuration> members,
       Consumer<ReplicatorGroup> replicators) {
     this.groupId = groupId;
     this.network = network;
+    this.transport = transport;
     this.members = members;
     this.replicators = replicators;
-  }
-
-  String groupId() {
-    return groupId;
-  }
-
-  PeerNetwork network() {
-    return network;
-  }
-
-  Supplier<Configuration> members() {
-    return members;
-  }
-
-  Consumer<ReplicatorGroup> replicators() {
-    return replicators;
   }
 }

@@ -2,7 +2,6 @@ package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.protocol.message.RaftResponseHeader;
@@ -14,22 +13,20 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.IntFunction;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes frames of heartbeats apart and puts the answers together.
+ * Dispatches a batch of heartbeats to the Raft groups and batches their responses.
  *
- * <p>Each heartbeat goes through its group's inbox, and so through the same checks and in the same
- * order as if it had come alone; groups are not held up by others beyond {@link #GROUPS_PER_RUN}
- * that share a run on the pool. The response leaves when all groups have answered, or {@link
- * #WINDOW_MILLIS} and a tick of the timer after the request came; what comes later leaves in frames
- * of its own, collected for as long again.
+ * <p>Each heartbeat passes through its group's inbox like any other request. The response is sent
+ * when all groups have responded or after {@link #WINDOW_MILLIS}, so that a slow group does not
+ * delay the others. Later responses are sent in separate frames.
  *
- * <p>Threads: {@link #handle} on event loops, never blocking; answers on any. The windows are timed
- * by a wheel that turns anyway: nearly all end before their time, and must cost no wake-up.
+ * <p>{@link #handle} runs on an event loop and does not block.
  */
 final class HeartbeatReceiver {
 
@@ -37,27 +34,30 @@ final class HeartbeatReceiver {
 
   static final int WINDOW_MILLIS = 5;
 
-  /** A group whose node is busy delays the heartbeats of so many others, and no more. */
+  /** Groups per pool task. This bounds how many groups one busy node can delay. */
   static final int GROUPS_PER_RUN = 8;
 
   private final Function<String, GroupInbox> inboxes;
   private final Executor pool;
   private final Timer timer;
-  private final LateResponses late;
+  private final IntFunction<HeartbeatSender> senders;
 
   HeartbeatReceiver(
-      Function<String, GroupInbox> inboxes, Executor pool, Timer timer, LateResponses late) {
+      Function<String, GroupInbox> inboxes,
+      Executor pool,
+      Timer timer,
+      IntFunction<HeartbeatSender> senders) {
     this.inboxes = inboxes;
     this.pool = pool;
     this.timer = timer;
-    this.late = late;
+    this.senders = senders;
   }
 
   /**
-   * Handles one frame; does not consume the payload.
+   * Handles one frame without releasing the payload.
    *
-   * @param sender broker id that the connection was authenticated as
-   * @return number of heartbeats in it
+   * @param sender authenticated broker id
+   * @return the number of heartbeats in the frame
    */
   int handle(int sender, ByteBuf payload, RaftTransport.Responder responder)
       throws InvalidProtocolBufferException {
@@ -85,60 +85,24 @@ final class HeartbeatReceiver {
     pool.execute(() -> runs.forEach(Runnable::run));
   }
 
-  /** What must be run on the pool so that the heartbeat is handled; null = that is seen to. */
+  /** Queues a heartbeat, and returns the task to submit to the pool, or null if none is needed. */
   private Runnable enqueue(int sender, HeartbeatBatch.Item item, Answers answers) {
-    Consumer once = new Consumer(item.number(), answers);
+    Consumer<Message> responder =
+        response -> answers.add(new HeartbeatBatch.Item(item.number(), response));
     if (!HeartbeatBatch.isHeartbeat(item.message())) {
-      once.accept(error(RaftError.EINVAL, "a message in a frame of heartbeats is none"));
+      responder.accept(RaftMessages.error(RaftError.EINVAL, "the message is not a heartbeat"));
       return null;
     }
     AppendEntriesRequest request = (AppendEntriesRequest) item.message();
     GroupInbox inbox = inboxes.apply(request.getGroupId());
     if (inbox == null) {
-      once.accept(RaftTransport.notHere(request.getGroupId()));
+      responder.accept(RaftMessages.unknownGroup(request.getGroupId()));
       return null;
     }
-    return inbox.add(() -> handle(inbox.handler(), sender, request, once));
+    return inbox.add(() -> inbox.dispatch(sender, request, responder)) ? inbox::run : null;
   }
 
-  private static void handle(
-      RaftMessageHandler handler, int sender, AppendEntriesRequest request, Consumer once) {
-    try {
-      handler.handle(sender, request, once::accept);
-    } catch (IllegalStateException e) {
-      // JRaft's way to say that the node is shutting down.
-      LOG.debug("heartbeat for a replica that stops", e);
-      once.accept(error(RaftError.EINVAL, "the replica is stopping"));
-    } catch (RuntimeException e) {
-      // The other heartbeats of the frame must not wait for this one's answer.
-      LOG.error("heartbeat of {} failed", request.getGroupId(), e);
-      once.accept(error(RaftError.EINTERNAL, "the heartbeat failed: " + e));
-    }
-  }
-
-  private static ErrorResponse error(RaftError error, String text) {
-    return ErrorResponse.newBuilder().setErrorCode(error.getNumber()).setErrorMsg(text).build();
-  }
-
-  /** Takes the one answer of a heartbeat: JRaft can answer, and then throw when it shuts down. */
-  private static final class Consumer {
-    private final long number;
-    private final Answers answers;
-    private final AtomicBoolean answered = new AtomicBoolean();
-
-    Consumer(long number, Answers answers) {
-      this.number = number;
-      this.answers = answers;
-    }
-
-    void accept(Message answer) {
-      if (answered.compareAndSet(false, true)) {
-        answers.add(new HeartbeatBatch.Item(number, answer));
-      }
-    }
-  }
-
-  /** The answers to one frame. */
+  /** Collects the responses to one frame. */
   private final class Answers {
     private final int sender;
     private final RaftTransport.Responder responder;
@@ -178,7 +142,7 @@ final class HeartbeatReceiver {
           return;
         }
         if (ready.size() > 1) {
-          return; // The first of them has set the timer.
+          return; // The first late response has started the timer.
         }
       }
       later(this::sendLate);
@@ -204,7 +168,7 @@ final class HeartbeatReceiver {
       synchronized (this) {
         payload = encodeReady();
       }
-      late.send(sender, payload);
+      senders.apply(sender).sendLateResponses(payload);
     }
 
     private ByteBuf encodeReady() {
@@ -213,12 +177,12 @@ final class HeartbeatReceiver {
       return payload;
     }
 
-    /** Null if nothing is timed any more. */
+    /** Schedules an action for the end of the window, or returns null during shutdown. */
     private Timeout later(Runnable action) {
       try {
         return timer.newTimeout(t -> action.run(), WINDOW_MILLIS, TimeUnit.MILLISECONDS);
       } catch (IllegalStateException e) {
-        LOG.debug("answers to heartbeats are dropped: the broker stops");
+        LOG.debug("Dropping heartbeat responses during shutdown");
         return null;
       }
     }

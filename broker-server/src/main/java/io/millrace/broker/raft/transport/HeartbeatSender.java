@@ -27,33 +27,32 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Sends the heartbeats of all groups to one broker together: what is given within {@link
- * #WINDOW_MILLIS}, or by one tick of the timer of heartbeats, leaves as one frame. With hundreds of
- * groups frames, not bytes, are what heartbeats cost.
+ * Batches the heartbeats of all Raft groups to one broker. Heartbeats submitted within {@link
+ * #WINDOW_MILLIS}, or in one timer tick, share a frame.
  *
- * <p>Owns: heartbeats that wait for the end of the window or for their answer. Each ends exactly
- * once: in its answer, the loss of its frame, or its timeout, which counts from {@link #send}.
+ * <p>Each callback is invoked exactly once on its executor, with a response, a connection failure
+ * or a timeout. Responses of slow groups arrive in separate frames. Duplicate and expired responses
+ * are ignored.
  *
- * <p>Answers come in the response to the frame, or, when a group needs longer than the others, in a
- * frame of their own ({@link #answered}). One that comes twice, or after the end, is ignored.
- *
- * <p>Threads: any; nothing blocks. Callbacks run on their own executors, those of a frame that
- * share one in a row.
+ * <p>Thread-safe and non-blocking.
  */
 public final class HeartbeatSender {
 
   static final int WINDOW_MILLIS = 5;
+  private static final long LATE_RESPONSE_TIMEOUT_MILLIS = 2000;
+  private static final Logger LOG = LoggerFactory.getLogger(HeartbeatSender.class);
 
-  /** Sends one frame; a {@link PeerNetwork} with the control connection to one broker. */
+  /** Sends a frame on the control connection. */
   public interface Link {
     void request(
         RaftHeader header, ByteBuf payload, long timeoutMillis, PeerNetwork.ResponseHandler handler)
         throws PeerRequestException;
   }
 
-  /** Of a frame of heartbeats. One without any is answered at once. */
   public static final RaftHeader HEADER =
       RaftHeader.newBuilder().setType(HeartbeatBatch.REQUESTS).build();
 
@@ -76,7 +75,7 @@ public final class HeartbeatSender {
     this.clock = clock;
   }
 
-  /** Takes a heartbeat over; its callback is always called, later. */
+  /** Queues a heartbeat. The timeout starts now. */
   public void send(AppendEntriesRequest request, InvokeCallback callback, long timeoutMillis) {
     Pending heartbeat =
         new Pending(
@@ -89,7 +88,7 @@ public final class HeartbeatSender {
     boolean full;
     synchronized (this) {
       if (closed) {
-        end(List.of(heartbeat), new RemotingException("the broker stops"));
+        end(List.of(heartbeat), new RemotingException("the broker is shutting down"));
         return;
       }
       waiting.add(heartbeat);
@@ -105,12 +104,12 @@ public final class HeartbeatSender {
 
   private void flushLater() {
     if (TickTimer.atEndOfTick(this::flush)) {
-      return; // The timer that sends this one knows when it has sent all that are due now.
+      return; // The timer flushes after submitting all heartbeats that are due.
     }
     try {
       clock.schedule(this::flush, WINDOW_MILLIS, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
-      flush(); // The broker stops; the frame fails, and with it the heartbeats.
+      flush(); // Shutting down: the send fails and completes the callbacks.
     }
   }
 
@@ -120,7 +119,7 @@ public final class HeartbeatSender {
       taken = waiting;
       waiting = new ArrayList<>();
     }
-    // All heartbeats have the same timeout, except while a setting changes.
+    // A frame has one timeout. Timeouts differ only while the election timeout changes.
     while (!taken.isEmpty()) {
       List<Pending> frame = new ArrayList<>(taken.size());
       List<Pending> rest = new ArrayList<>();
@@ -144,18 +143,28 @@ public final class HeartbeatSender {
     try {
       ByteBuf payload = HeartbeatBatch.encode(PooledByteBufAllocator.DEFAULT, items);
       link.request(HEADER, payload, millisLeft(heartbeats), new SentFrame(heartbeats));
-    } catch (PeerRequestException | RuntimeException | Error e) {
+    } catch (PeerRequestException e) {
       fail(heartbeats, new RemotingException(e.getMessage(), e));
     }
   }
 
-  /** Until the first of them must end. */
+  /** Sends responses to the peer's heartbeats that missed their batch. Best effort. */
+  void sendLateResponses(ByteBuf payload) {
+    RaftHeader header = RaftHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build();
+    try {
+      link.request(header, payload, LATE_RESPONSE_TIMEOUT_MILLIS, new SentFrame(List.of()));
+    } catch (PeerRequestException e) {
+      LOG.debug("Dropping late heartbeat responses", e);
+    }
+  }
+
+  /** Returns the time until the earliest deadline. */
   private static long millisLeft(List<Pending> heartbeats) {
     long nanos = heartbeats.get(0).deadlineNanos() - System.nanoTime();
     return Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos));
   }
 
-  /** Takes answers that came in a frame of their own. */
+  /** Completes the heartbeats that these responses belong to. */
   public void answered(List<HeartbeatBatch.Item> answers) {
     Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
     for (HeartbeatBatch.Item answer : answers) {
@@ -175,18 +184,12 @@ public final class HeartbeatSender {
       callback.complete(message, null);
     } else {
       callback.complete(
-          null, new RemotingException("a heartbeat was answered by " + message.getClass()));
+          null, new RemotingException("unexpected heartbeat response " + message.getClass()));
     }
   }
 
   private void fail(List<Pending> heartbeats, Throwable error) {
-    List<Pending> open = new ArrayList<>();
-    for (Pending heartbeat : heartbeats) {
-      if (unanswered.remove(heartbeat.number()) != null) {
-        open.add(heartbeat);
-      }
-    }
-    end(open, error);
+    end(heartbeats.stream().filter(h -> unanswered.remove(h.number()) != null).toList(), error);
   }
 
   private static void end(List<Pending> heartbeats, Throwable error) {
@@ -203,31 +206,22 @@ public final class HeartbeatSender {
   private static void runInARow(Executor executor, List<Runnable> callbacks) {
     executor.execute(
         () -> {
-          RuntimeException failed = null;
           for (Runnable callback : callbacks) {
             try {
               callback.run();
             } catch (RuntimeException e) {
-              // The others must get their answers.
-              if (failed == null) {
-                failed = e;
-              } else {
-                failed.addSuppressed(e);
-              }
+              LOG.error("A heartbeat callback failed", e);
             }
-          }
-          if (failed != null) {
-            throw failed;
           }
         });
   }
 
-  /** Heartbeats without an answer, for tests. */
+  /** Returns the number of heartbeats in flight. */
   int unanswered() {
     return unanswered.size();
   }
 
-  /** Ends what waits; what was sent ends with its connection. */
+  /** Fails the queued heartbeats. Those in flight fail when the connection closes. */
   public void close() {
     List<Pending> left;
     synchronized (this) {
@@ -235,7 +229,7 @@ public final class HeartbeatSender {
       left = waiting;
       waiting = new ArrayList<>();
     }
-    end(left, new RemotingException("the broker stops"));
+    end(left, new RemotingException("the broker is shutting down"));
   }
 
   private final class SentFrame implements PeerNetwork.ResponseHandler {
@@ -250,12 +244,12 @@ public final class HeartbeatSender {
       try {
         RaftResponseHeader header = frame.header(RaftResponseHeader.parser());
         if (header.getType() != HeartbeatBatch.ANSWERS) {
-          fail(heartbeats, new RemotingException("answer of unknown type " + header.getType()));
+          fail(heartbeats, new RemotingException("response of unknown type " + header.getType()));
           return;
         }
         answered(HeartbeatBatch.decode(frame.payload()));
       } catch (MalformedFrameException | InvalidProtocolBufferException e) {
-        fail(heartbeats, new RemotingException("unreadable answer: " + e.getMessage(), e));
+        fail(heartbeats, new RemotingException("malformed response: " + e.getMessage(), e));
         return;
       } finally {
         frame.release();
@@ -269,15 +263,12 @@ public final class HeartbeatSender {
       try {
         clock.schedule(this::timeOut, millisLeft(heartbeats), TimeUnit.MILLISECONDS);
       } catch (RejectedExecutionException e) {
-        fail(heartbeats, new RemotingException("the broker stops"));
+        fail(heartbeats, new RemotingException("the broker is shutting down"));
       }
     }
 
     private void timeOut() {
-      fail(
-          heartbeats,
-          new InvokeTimeoutException(
-              "heartbeat unanswered after " + heartbeats.get(0).timeoutMillis() + " ms"));
+      fail(heartbeats, new InvokeTimeoutException("heartbeat timed out"));
     }
 
     @Override

@@ -4,23 +4,22 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotResponse;
 
 /**
- * Answers InstallSnapshot in JRaft's place. JRaft would replace the log while the node runs; here
- * the replica stops and its log is completed from another broker.
+ * Handles InstallSnapshot instead of JRaft, which would replace the log of a running node. Here the
+ * replica stops and resyncs from another broker.
  *
- * <p>A leader sends it to a follower that needs entries which the leader's log no longer has, and
- * goes on sending it until it is answered with success. So after the refill the same message tells
- * that the follower is there: it has the snapshot's last entry (Raft section 7, rule 6).
+ * <p>The leader repeats the request until it succeeds. After the resync it does, because the
+ * follower then has the snapshot's last entry (Raft figure 13, rule 6).
  */
 public final class InstallSnapshotGuard {
 
-  /** What the guard has to know of a replica. */
+  /** The state of the local replica. */
   public interface Log {
-    /** The log has this very entry, or had it and no longer needs it. */
+    /** Returns whether the log contains the entry or has already released it. */
     boolean has(long index, long term);
 
     long currentTerm();
 
-    /** The replica cannot follow this leader with its present log. */
+    /** Starts a resync. */
     void tooFarBehind(String reason);
   }
 
@@ -37,7 +36,7 @@ public final class InstallSnapshotGuard {
     boolean present = log.has(index, request.getMeta().getLastIncludedTerm());
     if (current && !present) {
       log.tooFarBehind(
-          "the leader's log begins behind what is missing here; its oldest state is that at entry "
+          "the leader no longer has the missing entries; its oldest checkpoint is at entry "
               + index);
     }
     return InstallSnapshotResponse.newBuilder()

@@ -1,5 +1,7 @@
 package io.millrace.broker.raft.transport;
 
+import static io.millrace.broker.raft.transport.RaftMessages.error;
+
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.Connection;
@@ -8,7 +10,6 @@ import com.alipay.sofa.jraft.rpc.RpcContext;
 import com.alipay.sofa.jraft.rpc.RpcRequestClosure;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
@@ -18,12 +19,11 @@ import io.millrace.broker.io.DiskSpace;
 import java.util.function.Consumer;
 
 /**
- * The checks that stand between the network and one JRaft node, which believes what a message says.
+ * Validates Raft requests and passes them to a JRaft node, which trusts its input.
  *
- * <p>A message must come from the broker that it names as its sender and be meant for this very
- * replica. Entries are then compared with the log by {@link AppendEntriesGuard}.
- *
- * <p>Threads: one request at a time, from the group's inbox.
+ * <p>A request must name the authenticated broker as its sender and this exact replica as its
+ * recipient. The second check keeps a replacement replica from voting as its predecessor. Requests
+ * are handled one at a time.
  */
 public final class NodeMessages implements RaftMessageHandler {
 
@@ -84,7 +84,7 @@ public final class NodeMessages implements RaftMessageHandler {
     }
     if (!diskSpace.admitsReplicated(request.getData().size())
         && AppendEntriesGuard.hasRecords(request)) {
-      // The leader tries again; appending until the disk is full would end the replica.
+      // The leader retries. Running out of disk space would stop the replica.
       responder.accept(error(RaftError.EBUSY, "the disk of " + self + " is full"));
       return;
     }
@@ -104,7 +104,7 @@ public final class NodeMessages implements RaftMessageHandler {
     }
     if (!to.equals(self.toString())) {
       responder.accept(
-          error(RaftError.ENOENT, "replica " + to + " does not run here; " + self + " does"));
+          error(RaftError.ENOENT, "replica " + to + " is not on this broker, which hosts " + self));
       return false;
     }
     return true;
@@ -112,10 +112,6 @@ public final class NodeMessages implements RaftMessageHandler {
 
   private static boolean isBroker(PeerId peer, int brokerId) {
     return peer.getEndpoint().equals(PeerIds.of(brokerId, 0).getEndpoint());
-  }
-
-  private static ErrorResponse error(RaftError error, String text) {
-    return ErrorResponse.newBuilder().setErrorCode(error.getNumber()).setErrorMsg(text).build();
   }
 
   private static RpcRequestClosure closure(Consumer<Message> responder, Message defaultResponse) {

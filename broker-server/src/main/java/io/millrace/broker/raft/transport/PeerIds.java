@@ -4,11 +4,10 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.util.Endpoint;
 
 /**
- * Converts between broker ids and JRaft peer ids of the form {@code b<brokerId>:0:<idx>}, where
- * {@code idx} distinguishes successive replicas on one broker.
+ * Symbolic JRaft peer ids of the form {@code b<brokerId>:0:<idx>}.
  *
- * <p>JRaft persists peer ids in configuration entries and votes. They contain no network address,
- * so a broker can change its host or port.
+ * <p>JRaft persists peer ids in configuration entries and votes. Keeping addresses out of them lets
+ * a broker move to another host or port.
  */
 public final class PeerIds {
 
@@ -30,15 +29,15 @@ public final class PeerIds {
     return peer;
   }
 
-  /** Returns the peer's broker id, or 0 for a null or empty peer. */
+  /** Returns the broker id, or 0 for the empty peer. */
   public static int brokerOf(PeerId peer) {
     return peer == null || peer.isEmpty() ? 0 : brokerOf(peer.getEndpoint());
   }
 
   /**
-   * Returns the broker id in a symbolic endpoint.
+   * Returns the broker id.
    *
-   * @throws IllegalArgumentException if the endpoint is not of the form {@code b<brokerId>:0}
+   * @throws IllegalArgumentException if the endpoint was not created by {@link #of}
    */
   public static int brokerOf(Endpoint endpoint) {
     String host = endpoint.getIp();

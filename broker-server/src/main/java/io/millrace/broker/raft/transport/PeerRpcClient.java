@@ -1,6 +1,9 @@
 package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
+import com.alipay.sofa.jraft.conf.Configuration;
+import com.alipay.sofa.jraft.core.ForgottenReplicators;
+import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.InvokeTimeoutException;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.RpcOptions;
@@ -11,6 +14,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.PingRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcUtils;
 import com.alipay.sofa.jraft.util.Endpoint;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -25,40 +29,49 @@ import io.millrace.protocol.message.RaftHeader;
 import io.millrace.protocol.message.RaftResponseHeader;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.PooledByteBufAllocator;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
+import java.util.function.IntConsumer;
 
 /**
- * JRaft's view of the other brokers for one group: a thin client over the connections that all
- * groups of this broker share, so closing it closes nothing.
+ * Adapts JRaft's RPC client for one Raft group to the broker's shared connections.
  *
- * <p>Threads: any. {@link #invokeAsync} never blocks; its callback runs once, on one of the {@link
- * RaftPools}. The request is serialised before the call returns, because JRaft recycles the buffer
- * of entries when the callback has run.
+ * <p>Thread-safe. {@link #invokeAsync} never blocks, and runs its callback once on a shared pool.
+ * It serializes the request before returning, because JRaft recycles entry buffers.
  */
 final class PeerRpcClient implements RpcClient {
 
-  private static final Executor DIRECT = Runnable::run;
-
-  /** JRaft takes the election timeout, which a hurried election makes too short for an fsync. */
+  /** JRaft uses the election timeout, which in a fast election is too short for an fsync. */
   private static final long MIN_VOTE_TIMEOUT_MILLIS = 1000;
 
   private PeerNetwork network;
   private GroupNodeOptions group;
   private ReplicatorGroup replicators;
-  private ReplicatorReconnector reconnector;
+  private IntConsumer reconnector;
 
   @Override
   public boolean init(RpcOptions options) {
     group = (GroupNodeOptions) options;
-    network = group.network();
-    group.replicators().accept(replicators);
-    reconnector = new ReplicatorReconnector(replicators, group.members());
+    network = group.network;
+    group.replicators.accept(replicators);
+    // The work takes the node lock, so it must not run on the event loop.
+    reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));
     network.addConnectListener(reconnector);
     return true;
+  }
+
+  /** Resumes replication as soon as a peer reconnects, instead of waiting for JRaft's timer. */
+  private void restartReplicators(int brokerId) {
+    Configuration members = group.members.get();
+    for (PeerId peer : members.getPeers()) {
+      if (PeerIds.brokerOf(peer) == brokerId) {
+        ForgottenReplicators.start(replicators, peer, false);
+      }
+    }
+    for (PeerId peer : members.getLearners()) {
+      if (PeerIds.brokerOf(peer) == brokerId) {
+        ForgottenReplicators.start(replicators, peer, true);
+      }
+    }
   }
 
   @Override
@@ -74,9 +87,8 @@ final class PeerRpcClient implements RpcClient {
   }
 
   /**
-   * True also without a connection: each one is being made all the time, and a request that finds
-   * none fails on our threads. On false JRaft would report the failure on a pool of the group's
-   * own, that is with one more thread per group after the loss of a broker.
+   * Returns true for {@code createIfAbsent} even when disconnected, and lets the request fail
+   * instead. Otherwise JRaft would start a thread per Raft group to report the failure.
    */
   @Override
   public boolean checkConnection(Endpoint endpoint, boolean createIfAbsent) {
@@ -85,7 +97,7 @@ final class PeerRpcClient implements RpcClient {
 
   @Override
   public void closeConnection(Endpoint endpoint) {
-    // The connection serves all groups.
+    // Connections are shared by all Raft groups.
   }
 
   @Override
@@ -93,42 +105,14 @@ final class PeerRpcClient implements RpcClient {
     replicators = group; // Called before init.
   }
 
+  /** JRaft's only synchronous call is a ping under the node lock, so it is served locally. */
   @Override
   public Object invokeSync(Endpoint endpoint, Object request, InvokeContext ctx, long timeoutMs)
-      throws InterruptedException, RemotingException {
-    if (request instanceof PingRequest) {
-      // Asked under a node's lock before it talks to a peer: answered from what we know.
-      int error = checkConnection(endpoint) ? 0 : -1;
-      return ErrorResponse.newBuilder().setErrorCode(error).build();
+      throws RemotingException {
+    if (!(request instanceof PingRequest)) {
+      throw new RemotingException("unsupported synchronous request " + request.getClass());
     }
-    CompletableFuture<Object> result = new CompletableFuture<>();
-    invokeAsync(
-        endpoint,
-        request,
-        ctx,
-        new InvokeCallback() {
-          @Override
-          public void complete(Object response, Throwable error) {
-            if (error == null) {
-              result.complete(response);
-            } else {
-              result.completeExceptionally(error);
-            }
-          }
-
-          @Override
-          public Executor executor() {
-            return DIRECT;
-          }
-        },
-        timeoutMs);
-    try {
-      return result.get(timeoutMs, TimeUnit.MILLISECONDS);
-    } catch (ExecutionException e) {
-      throw new RemotingException(e.getCause());
-    } catch (TimeoutException e) {
-      throw new InvokeTimeoutException(e);
-    }
+    return ErrorResponse.newBuilder().setErrorCode(checkConnection(endpoint) ? 0 : -1).build();
   }
 
   @Override
@@ -139,19 +123,16 @@ final class PeerRpcClient implements RpcClient {
       InvokeCallback callback,
       long timeoutMs) {
     int brokerId = PeerIds.brokerOf(endpoint);
-    InvokeCallback called =
-        callback.executor() == DIRECT
-            ? callback
-            : new OnSharedPool(callback, poolOf(brokerId, request));
+    InvokeCallback called = new OnSharedPool(callback, poolOf(brokerId, request));
     try {
       send(brokerId, request, called, timeoutMs);
-    } catch (PeerRequestException | RuntimeException | Error e) {
-      // Thrown on, direct memory that is used up would end replication to that follower for good.
+    } catch (PeerRequestException | RuntimeException e) {
+      // JRaft never resumes replication to a follower if this method throws.
       fail(called, new RemotingException(e.getMessage(), e));
     }
   }
 
-  /** For its answer, which may block; JRaft would use a pool per group, or few for everything. */
+  /** Chooses the pool for the response callback, which may block. */
   private static Executor poolOf(int brokerId, Object request) {
     if (!(request instanceof AppendEntriesRequest)) {
       return RaftPools.callbacks();
@@ -164,19 +145,19 @@ final class PeerRpcClient implements RpcClient {
   private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
     RaftMessageType type = RaftMessageType.of(request);
-    if (type == null) {
-      throw PeerRequestException.notSent(
-          request.getClass().getSimpleName() + " is no message that brokers exchange");
-    }
+
     if (!network.isConnected(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
     if (HeartbeatBatch.isHeartbeat(request)) {
-      network.heartbeat(brokerId, (AppendEntriesRequest) request, callback, timeoutMs);
+      group
+          .transport
+          .heartbeatsTo(brokerId)
+          .send((AppendEntriesRequest) request, callback, timeoutMs);
       return;
     }
     RaftHeader header =
-        RaftHeader.newBuilder().setType(type.code()).setGroup(group.groupId()).build();
+        RaftHeader.newBuilder().setType(type.code()).setGroup(group.groupId).build();
     ByteBuf payload = RaftMessages.encode(PooledByteBufAllocator.DEFAULT, (Message) request);
     network.request(
         brokerId,
@@ -202,7 +183,7 @@ final class PeerRpcClient implements RpcClient {
     }
   }
 
-  /** Entries go by the data connection; overtaking is harmless, since only responses advance. */
+  /** Entries use the data connection. Raft tolerates heartbeats overtaking them. */
   private static PeerChannel channelOf(Object request) {
     return request instanceof AppendEntriesRequest append && append.getEntriesCount() > 0
         ? PeerChannel.PEER_DATA
@@ -218,13 +199,13 @@ final class PeerRpcClient implements RpcClient {
         RaftResponseHeader header = frame.header(RaftResponseHeader.parser());
         RaftMessageType type = RaftMessageType.of(header.getType());
         if (type == null) {
-          fail(new RemotingException("answer of unknown type " + header.getType()));
+          fail(new RemotingException("response of unknown type " + header.getType()));
           return;
         }
-        // Responses are small and hold no bytes fields, so nothing points into the frame later.
+        // Responses have no bytes fields, so they do not reference the released frame.
         message = RaftMessages.decode(type, frame.payload());
       } catch (MalformedFrameException | InvalidProtocolBufferException e) {
-        fail(new RemotingException("unreadable answer: " + e.getMessage(), e));
+        fail(new RemotingException("malformed response: " + e.getMessage(), e));
         return;
       } finally {
         frame.release();

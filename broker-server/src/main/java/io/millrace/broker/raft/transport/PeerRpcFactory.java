@@ -7,15 +7,15 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import com.alipay.sofa.jraft.util.SPI;
 
 /**
- * Puts the brokers' own connections in the place of JRaft's stock transport. Found by JRaft through
- * META-INF/services; the priority places it before the stock one, whose classes are not present.
+ * Replaces JRaft's default transport. JRaft loads it from META-INF/services and selects it by
+ * priority.
  */
 @SPI(name = "millrace", priority = 100)
 public final class PeerRpcFactory implements RaftRpcFactory {
 
   @Override
   public void registerProtobufSerializer(String className, Object... args) {
-    // RaftMessageType names what travels.
+    // RaftMessageType lists the supported messages.
   }
 
   @Override
@@ -23,10 +23,10 @@ public final class PeerRpcFactory implements RaftRpcFactory {
     return new PeerRpcClient();
   }
 
-  /** The broker's server receives for all groups; JRaft never opens one. */
+  /** Never called: the broker's server receives the messages of all Raft groups. */
   @Override
   public RpcServer createRpcServer(Endpoint endpoint, ConfigHelper<RpcServer> helper) {
     throw new UnsupportedOperationException(
-        "the broker's own server receives Raft messages; none can be opened for " + endpoint);
+        "the broker receives Raft messages itself; cannot open a server for " + endpoint);
   }
 }

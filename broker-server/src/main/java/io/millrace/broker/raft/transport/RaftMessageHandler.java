@@ -3,15 +3,15 @@ package io.millrace.broker.raft.transport;
 import com.google.protobuf.Message;
 import java.util.function.Consumer;
 
-/** Takes the Raft messages of one group. */
+/** Handles the inbound requests of one Raft group. */
 public interface RaftMessageHandler {
 
   /**
-   * Handles one request; called by one thread at a time, in order of arrival.
+   * Handles a request. Calls are serialized in arrival order.
    *
-   * @param sender broker id that the connection was authenticated as
-   * @param request its bytes fields are valid only until this returns
-   * @param responder takes the one response, now or later, on any thread
+   * @param sender authenticated broker id
+   * @param request its bytes fields are valid only until this method returns
+   * @param responder receives the response, possibly later and on any thread
    */
   void handle(int sender, Message request, Consumer<Message> responder);
 }

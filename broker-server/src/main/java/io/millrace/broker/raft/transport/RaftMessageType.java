@@ -12,8 +12,8 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
 
 /**
- * The only Raft messages that travel between brokers. JRaft's command line and file services are
- * not among them, so they cannot be reached.
+ * The Raft messages that brokers exchange. JRaft's CLI and file services are deliberately
+ * unreachable.
  */
 public enum RaftMessageType {
   /** Votes and pre-votes. */
@@ -21,7 +21,7 @@ public enum RaftMessageType {
   /** Entries, probes and heartbeats. */
   APPEND_ENTRIES(2, AppendEntriesRequest.getDefaultInstance()),
   TIMEOUT_NOW(3, TimeoutNowRequest.getDefaultInstance()),
-  /** Only the word that a follower is too far behind; files travel by other requests. */
+  /** Only tells a follower that it must resync. No snapshot is transferred. */
   INSTALL_SNAPSHOT(5, InstallSnapshotRequest.getDefaultInstance()),
   REQUEST_VOTE_RESPONSE(101, RequestVoteResponse.getDefaultInstance()),
   APPEND_ENTRIES_RESPONSE(102, AppendEntriesResponse.getDefaultInstance()),
@@ -45,7 +45,7 @@ public enum RaftMessageType {
     return prototype;
   }
 
-  /** The type with this number, or null. */
+  /** Returns the type with this code, or null. */
   public static RaftMessageType of(int code) {
     for (RaftMessageType type : values()) {
       if (type.code == code) {
@@ -55,13 +55,13 @@ public enum RaftMessageType {
     return null;
   }
 
-  /** The type of this message, or null if it never travels. */
+  /** Returns the type of a message, which must be supported. */
   static RaftMessageType of(Object message) {
     for (RaftMessageType type : values()) {
       if (type.prototype.getClass() == message.getClass()) {
         return type;
       }
     }
-    return null;
+    throw new IllegalArgumentException(message.getClass() + " is not a supported Raft message");
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.broker.raft.transport;
 
+import com.alipay.sofa.jraft.error.RaftError;
+import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -10,46 +12,48 @@ import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 
-/** JRaft messages to and from Netty buffers, with one copy out and none in. */
+/** Converts JRaft messages to and from Netty buffers. */
 final class RaftMessages {
 
   private RaftMessages() {}
 
-  /** Serialises into a new buffer that the caller owns; the message's data is copied. */
+  interface Writer {
+    void writeTo(CodedOutputStream out) throws IOException;
+  }
+
+  /** Serializes a message into a new buffer that the caller must release. */
   static ByteBuf encode(ByteBufAllocator allocator, Message message) {
-    int size = message.getSerializedSize();
+    return encode(allocator, message.getSerializedSize(), message::writeTo);
+  }
+
+  static ByteBuf encode(ByteBufAllocator allocator, int size, Writer writer) {
     ByteBuf buffer = allocator.directBuffer(Math.max(size, 1));
     try {
       CodedOutputStream out = CodedOutputStream.newInstance(buffer.nioBuffer(0, size));
-      message.writeTo(out);
+      writer.writeTo(out);
       out.flush();
-      buffer.writerIndex(size);
-      return buffer;
+      return buffer.writerIndex(size);
     } catch (IOException e) {
       buffer.release();
-      throw new UncheckedIOException("a buffer of the computed size was too small", e);
+      throw new UncheckedIOException("message exceeds its computed size", e);
     }
   }
 
-  /**
-   * Parses without copying bytes fields: they point into the buffer, which must not be released
-   * while the message's data is in use.
-   */
+  /** Parses a message without copying. Its bytes fields are valid until the buffer is released. */
   static Message decode(RaftMessageType type, ByteBuf payload)
       throws InvalidProtocolBufferException {
-    try {
-      CodedInputStream in =
-          UnsafeByteOperations.unsafeWrap(
-                  payload.nioBuffer(payload.readerIndex(), payload.readableBytes()))
-              .newCodedInput();
-      in.enableAliasing(true);
-      Message message = type.prototype().getParserForType().parseFrom(in);
-      in.checkLastTagWas(0);
-      return message;
-    } catch (InvalidProtocolBufferException e) {
-      throw e;
-    } catch (IOException e) {
-      throw new InvalidProtocolBufferException(e);
-    }
+    CodedInputStream in = UnsafeByteOperations.unsafeWrap(payload.nioBuffer()).newCodedInput();
+    in.enableAliasing(true);
+    Message message = type.prototype().getParserForType().parseFrom(in);
+    in.checkLastTagWas(0);
+    return message;
+  }
+
+  static ErrorResponse error(RaftError error, String text) {
+    return ErrorResponse.newBuilder().setErrorCode(error.getNumber()).setErrorMsg(text).build();
+  }
+
+  static ErrorResponse unknownGroup(String group) {
+    return error(RaftError.ENOENT, "group " + group + " does not run on this broker");
   }
 }

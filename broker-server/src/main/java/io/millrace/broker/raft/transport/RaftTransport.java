@@ -1,205 +1,167 @@
 package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.jraft.WorkerPool;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.RaftHeader;
 import io.millrace.protocol.message.RaftResponseHeader;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.PooledByteBufAllocator;
 import io.netty.util.Timer;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntConsumer;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.IntFunction;
 
 /**
- * Where the Raft messages of authenticated peers come in.
+ * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
+ * each group's {@link GroupInbox} and keeps one {@link HeartbeatSender} per peer.
  *
- * <p>Owns: a small pool shared by all groups. Requests of one group run one after the other in
- * their order of arrival, which keeps the pipeline of a sender's entries intact; groups do not wait
- * for each other.
- *
- * <p>Threads: {@link #handle} is called on event loops and never blocks. It consumes the payload.
+ * <p>Thread-safe. {@link #handle} runs on event loops and never blocks.
  */
 public final class RaftTransport implements AutoCloseable {
 
-  /** Sends one response on the connection on which the request came; any thread, once. */
+  /** Sends the response to one request, from any thread. */
   public interface Responder {
-    /** Consumes the payload, which may be null. */
+    /** Takes ownership of the payload, which may be null. */
     void respond(RaftResponseHeader header, ByteBuf payload);
   }
 
-  private static final Logger LOG = LoggerFactory.getLogger(RaftTransport.class);
-
-  /**
-   * Votes wait for the votes journal, which stores those that wait together with one sync: so
-   * elections of many groups at once need many threads, for a short time.
-   */
+  /** Votes block on a shared fsync, so many simultaneous elections briefly need many threads. */
   private static final int MAX_THREADS = 64;
 
   private static final long CLOSE_MILLIS = 2000;
 
   private final IntConsumer heard;
+  private final IntFunction<HeartbeatSender> senderFactory;
   private final WorkerPool pool;
-  private final Map<String, GroupInbox> inboxes = new ConcurrentHashMap<>();
   private final HeartbeatReceiver heartbeats;
-  private final LateResponses late;
+  private final Map<String, GroupInbox> inboxes = new ConcurrentHashMap<>();
+  private final Map<Integer, HeartbeatSender> senders = new ConcurrentHashMap<>();
   private final LongAdder parsed = new LongAdder();
 
-  /**
-   * @param heard told of every broker from which a request comes
-   * @param timer ends the wait for answers to heartbeats
-   */
-  public RaftTransport(int brokerId, IntConsumer heard, Timer timer, LateResponses late) {
-    this.heard = heard;
-    // What waits is bounded by the senders' windows: the in-flight limit per group and sender.
-    this.pool = new WorkerPool("raft-in-" + brokerId, MAX_THREADS);
-    this.heartbeats = new HeartbeatReceiver(inboxes::get, pool, timer, late);
-    this.late = late;
+  public RaftTransport(PeerNetwork network, Timer timer) {
+    this(network.identity().brokerId(), network::heard, timer, id -> newSender(network, id));
   }
 
-  /** Lets a group receive; until {@link #remove} its peers can reach it. */
+  /**
+   * Creates a transport that is independent of a {@link PeerNetwork}.
+   *
+   * @param heard receives the sender of every request
+   */
+  public RaftTransport(
+      int brokerId, IntConsumer heard, Timer timer, IntFunction<HeartbeatSender> senderFactory) {
+    this.heard = heard;
+    this.senderFactory = senderFactory;
+    // The senders' replication windows bound the queue.
+    this.pool = new WorkerPool("raft-in-" + brokerId, MAX_THREADS);
+    this.heartbeats = new HeartbeatReceiver(inboxes::get, pool, timer, this::heartbeatsTo);
+  }
+
+  private static HeartbeatSender newSender(PeerNetwork network, int id) {
+    return new HeartbeatSender(
+        (header, payload, timeout, handler) ->
+            network.request(
+                id, PeerChannel.PEER_CONTROL, ApiKind.RAFT, header, payload, timeout, handler),
+        network.controlLoop());
+  }
+
+  HeartbeatSender heartbeatsTo(int brokerId) {
+    return senders.computeIfAbsent(brokerId, senderFactory::apply);
+  }
+
+  /** Starts delivering messages to a Raft group. */
   public void add(String groupId, RaftMessageHandler handler) {
-    GroupInbox previous = inboxes.putIfAbsent(groupId, new GroupInbox(handler, pool));
-    if (previous != null) {
-      throw new IllegalStateException("group " + groupId + " receives already");
+    if (inboxes.putIfAbsent(groupId, new GroupInbox(handler, pool)) != null) {
+      throw new IllegalStateException("Raft group " + groupId + " is already registered");
     }
   }
 
-  /** Stops a group from receiving; what it accepted before still runs. */
+  /** Stops delivering messages to a Raft group. Queued requests still run. */
   public void remove(String groupId) {
     inboxes.remove(groupId);
   }
 
-  /** Something of this broker came, a Raft message or not. */
-  public void heard(int sender) {
-    heard.accept(sender);
-  }
-
   /**
-   * Handles one request.
+   * Handles one request and releases its payload.
    *
-   * @param sender broker id that the connection was authenticated as
+   * @param sender authenticated broker id
    */
   public void handle(int sender, RaftHeader header, ByteBuf payload, Responder responder) {
-    heard(sender);
-    if (header.getType() == HeartbeatBatch.REQUESTS) {
-      handleHeartbeats(sender, payload, responder);
-      return;
+    heard.accept(sender);
+    try {
+      switch (header.getType()) {
+        case HeartbeatBatch.REQUESTS -> parsed.add(heartbeats.handle(sender, payload, responder));
+        case HeartbeatBatch.ANSWERS -> {
+          List<HeartbeatBatch.Item> responses = HeartbeatBatch.decode(payload);
+          heartbeatsTo(sender).answered(responses);
+          responder.respond(
+              RaftResponseHeader.newBuilder().setType(header.getType()).build(), null);
+        }
+        default -> enqueue(sender, header, payload, responder);
+      }
+    } catch (InvalidProtocolBufferException e) {
+      reject(responder, "unreadable heartbeat batch: " + e.getMessage());
+    } finally {
+      payload.release();
     }
-    if (header.getType() == HeartbeatBatch.ANSWERS) {
-      takeLateAnswers(sender, payload, responder);
-      return;
-    }
+  }
+
+  private void enqueue(int sender, RaftHeader header, ByteBuf payload, Responder responder) {
     RaftMessageType type = RaftMessageType.of(header.getType());
-    if (type == null || type.code() >= RaftMessageType.REQUEST_VOTE_RESPONSE.code()) {
-      payload.release();
-      refuse(responder, "Raft message of unknown type " + header.getType());
-      return;
-    }
     GroupInbox inbox = inboxes.get(header.getGroup());
-    if (inbox == null) {
-      payload.release();
-      respond(responder, notHere(header.getGroup()));
-      return;
-    }
-    inbox.execute(() -> parseAndHandle(inbox.handler(), sender, type, payload, responder));
-  }
-
-  /** Raft messages that were parsed since the start, readable or not. */
-  public long parsedCount() {
-    return parsed.sum();
-  }
-
-  private void handleHeartbeats(int sender, ByteBuf payload, Responder responder) {
-    try {
-      parsed.add(heartbeats.handle(sender, payload, responder));
-    } catch (InvalidProtocolBufferException e) {
-      refuse(responder, "unreadable frame of heartbeats: " + e.getMessage());
-    } finally {
-      payload.release();
+    if (type == null || type.code() >= RaftMessageType.REQUEST_VOTE_RESPONSE.code()) {
+      reject(responder, "Raft message of unknown type " + header.getType());
+    } else if (inbox == null) {
+      respond(responder, RaftMessages.unknownGroup(header.getGroup()));
+    } else {
+      payload.retain();
+      inbox.execute(() -> dispatch(inbox, sender, type, payload, responder));
     }
   }
 
-  private void takeLateAnswers(int sender, ByteBuf payload, Responder responder) {
-    try {
-      late.take(sender, payload);
-      responder.respond(
-          RaftResponseHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build(), null);
-    } catch (InvalidProtocolBufferException e) {
-      refuse(responder, "unreadable answers to heartbeats: " + e.getMessage());
-    } finally {
-      payload.release();
-    }
-  }
-
-  static ErrorResponse notHere(String group) {
-    return ErrorResponse.newBuilder()
-        .setErrorCode(RaftError.ENOENT.getNumber())
-        .setErrorMsg("group " + group + " does not run on this broker")
-        .build();
-  }
-
-  private void parseAndHandle(
-      RaftMessageHandler handler,
-      int sender,
-      RaftMessageType type,
-      ByteBuf payload,
-      Responder responder) {
-    // JRaft can answer through its closure and then throw, when the node is shutting down.
-    AtomicBoolean answered = new AtomicBoolean();
-    Responder once =
-        (header, response) -> {
-          if (answered.compareAndSet(false, true)) {
-            responder.respond(header, response);
-          } else {
-            response.release();
-          }
-        };
+  private void dispatch(
+      GroupInbox inbox, int sender, RaftMessageType type, ByteBuf payload, Responder responder) {
     try {
       parsed.increment();
       Message request = RaftMessages.decode(type, payload);
-      // The handler copies every entry before it returns, so the payload can go then.
-      handler.handle(sender, request, response -> respond(once, response));
+      inbox.dispatch(sender, request, response -> respond(responder, response));
     } catch (InvalidProtocolBufferException e) {
-      refuse(once, "unreadable " + type + ": " + e.getMessage());
-    } catch (IllegalStateException e) {
-      // JRaft's way to say that the node is shutting down.
-      LOG.debug("{} for a replica that stops", type, e);
-      refuse(once, "the replica is stopping");
+      reject(responder, "unreadable " + type + ": " + e.getMessage());
     } finally {
-      payload.release();
+      payload.release(); // JRaft has copied the entries.
     }
   }
 
   private static void respond(Responder responder, Message response) {
-    RaftMessageType type = RaftMessageType.of(response);
-    if (type == null) {
-      throw new IllegalStateException("no response type for " + response.getClass());
-    }
     responder.respond(
-        RaftResponseHeader.newBuilder().setType(type.code()).build(),
+        RaftResponseHeader.newBuilder().setType(RaftMessageType.of(response).code()).build(),
         RaftMessages.encode(PooledByteBufAllocator.DEFAULT, response));
   }
 
-  private static void refuse(Responder responder, String text) {
-    respond(
-        responder,
-        ErrorResponse.newBuilder()
-            .setErrorCode(RaftError.EINVAL.getNumber())
-            .setErrorMsg(text)
-            .build());
+  private static void reject(Responder responder, String text) {
+    respond(responder, RaftMessages.error(RaftError.EINVAL, text));
   }
 
-  /** Waits up to two seconds for what runs. */
+  /** Returns the number of Raft messages that have reached the parser. */
+  public long parsedCount() {
+    return parsed.sum();
+  }
+
+  /** Waits up to two seconds for running requests. */
   @Override
-  public void close() throws InterruptedException {
-    pool.close(CLOSE_MILLIS);
+  public void close() {
+    senders.values().forEach(HeartbeatSender::close);
+    try {
+      pool.close(CLOSE_MILLIS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
   }
 }

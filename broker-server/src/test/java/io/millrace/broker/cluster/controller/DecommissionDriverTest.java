@@ -23,7 +23,7 @@ import java.util.UUID;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** Which targets follow from brokers that go, while others are away. */
+/** Tests decommissioning while some brokers are down. */
 class DecommissionDriverTest {
 
   private static final UUID A = new UUID(7, 1);
@@ -40,7 +40,7 @@ class DecommissionDriverTest {
     assertThat(MetadataResults.isDone(result)).as(result.getErrorText()).isTrue();
   }
 
-  /** The first ones found the metadata group. */
+  /** The first brokers are the initial voters. */
   private void brokers(int founders, int all) {
     for (int id = 1; id <= all; id++) {
       register(id, founders);
@@ -75,7 +75,7 @@ class DecommissionDriverTest {
   }
 
   @Test
-  void onlySoManyPartitionsChangeAtOnce() {
+  void limitsConcurrentReassignments() {
     brokers(3, 5);
     topic("a", A, 2 * DecommissionDriver.AT_ONCE, 1, 2, 3);
     commit(MetadataCommands.setDraining(3, true));
@@ -84,7 +84,7 @@ class DecommissionDriverTest {
   }
 
   @Test
-  void whatWaitsForTheBrokerThatGoesGetsAnotherTarget() {
+  void redirectsAReassignmentToADrainingBroker() {
     brokers(3, 5);
     topic("a", A, DecommissionDriver.AT_ONCE + 5, 1, 2, 3);
     Map<RaftGroupId, List<Integer>> moves = new TreeMap<>();
@@ -98,7 +98,7 @@ class DecommissionDriverTest {
   }
 
   @Test
-  void whatIsLostWithItsOnlyBrokerHoldsUpNothing() {
+  void unavailablePartitionsDoNotBlockOthers() {
     brokers(3, 5);
     topic("a", A, 2 * DecommissionDriver.AT_ONCE, 4);
     topic("b", B, 1, 1, 2, 4);
@@ -125,7 +125,7 @@ class DecommissionDriverTest {
   }
 
   @Test
-  void aFounderThatNeverCameHoldsUpNothing() {
+  void unregisteredInitialVoterDoesNotBlockDraining() {
     for (int id : List.of(1, 2, 4, 5)) {
       register(id, 3);
     }
@@ -139,7 +139,7 @@ class DecommissionDriverTest {
   }
 
   @Test
-  void withoutAnyOtherFewerVoteOnTheMetadata() {
+  void shrinksTheMetadataGroupWithoutSpareBrokers() {
     brokers(5, 5);
     commit(MetadataCommands.setDraining(4, true));
     away.add(2);

@@ -2,10 +2,10 @@ package io.millrace.broker.cluster.controller;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Candidate;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Move;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -21,8 +21,8 @@ import net.jqwik.api.constraints.IntRange;
 
 class LeaderBalancePlannerProperties {
 
-  private static LeaderDirectory.Key key(int partition) {
-    return new LeaderDirectory.Key(new UUID(7, 1), partition);
+  private static RaftGroupId key(int partition) {
+    return new RaftGroupId(new UUID(7, 1), partition);
   }
 
   private static Candidate led(int partition, int leader, Integer... replicas) {
@@ -43,7 +43,7 @@ class LeaderBalancePlannerProperties {
     return partitions.stream().filter(p -> p.leader() == p.replicas().get(0)).count();
   }
 
-  /** Partitions as placement makes them, led by whoever won the election. */
+  /** Generates placed partitions with random leaders. */
   private static List<Candidate> elected(int brokers, int replicas, int partitions, Random random) {
     List<List<Integer>> placed =
         Placement.place(
@@ -67,7 +67,7 @@ class LeaderBalancePlannerProperties {
   }
 
   @Property(tries = 500)
-  void aSeriesOfMovesEndsAndNeverUndoesItself(
+  void balancingTerminates(
       @ForAll @IntRange(min = 3, max = 7) int brokers,
       @ForAll @IntRange(min = 1, max = 60) int partitions,
       @ForAll long seed) {
@@ -113,7 +113,7 @@ class LeaderBalancePlannerProperties {
   }
 
   @Example
-  void withOneMoreTheLeaderGoesHome() {
+  void returnsLeadershipToThePreferredBroker() {
     assertThat(LeaderBalancePlanner.decide(List.of(led(0, 1, 2, 1, 3))))
         .contains(new Move(key(0), 1, 2));
     assertThat(LeaderBalancePlanner.decide(List.of(led(0, 2, 2, 1, 3)))).isEmpty();
@@ -123,7 +123,7 @@ class LeaderBalancePlannerProperties {
   }
 
   @Example
-  void whatMayNotMoveStillCounts() {
+  void countsUnmovableLeaders() {
     Candidate fixed = new Candidate(key(0), 1, List.of(1, 2, 3), false);
     assertThat(LeaderBalancePlanner.decide(List.of(fixed))).isEmpty();
     assertThat(LeaderBalancePlanner.decide(List.of(fixed, led(1, 1, 1, 2, 3))))

@@ -95,9 +95,9 @@ class LeaderBalancerTest {
     assertThat(moves).hasSize(4);
     quiet();
     assertThat(moves).hasSize(4);
-    for (int broker = 1; broker <= 3; broker++) {
-      assertThat(cluster.node(1).leaders.ledBy(broker)).hasSize(2);
-    }
+    assertThat(cluster.node(1).group.state().groupKeys())
+        .map(id -> cluster.node(1).leaders.leader(id.topicId(), id.partition()).broker())
+        .containsExactlyInAnyOrder(1, 1, 2, 2, 3, 3);
     assertThat(moves).allSatisfy(m -> assertThat(m.from()).isEqualTo(1));
     for (int p = 0; p < 6; p++) {
       assertThat(cluster.node(1).leaders.leader(ORDERS, p).broker())
@@ -106,7 +106,7 @@ class LeaderBalancerTest {
   }
 
   @Test
-  void waitsAfterAnElectionThatIsNotItsOwn() {
+  void pausesAfterAnUnrelatedElection() {
     cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS - 100);
     cluster.lead(topic(), 3, 2, ++term);
     cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS - 100);
@@ -135,7 +135,7 @@ class LeaderBalancerTest {
   }
 
   @Test
-  void aRefusedMoveIsLeftAloneForAWhileAndOthersGoOn() {
+  void skipsAPartitionAfterARejectedTransfer() {
     quiet();
     answers.get(0).complete(new LeaderMover.Result(false, "broker 2 is 40 entries behind"));
     cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
@@ -148,7 +148,7 @@ class LeaderBalancerTest {
   }
 
   @Test
-  void aMoveThatNeverShowsIsGivenUp() {
+  void abandonsATransferAfterTheTimeout() {
     quiet();
     answers.get(0).complete(new LeaderMover.Result(true, ""));
     cluster.scheduler.advance(LeaderBalancer.MOVE_TIMEOUT_MILLIS + LeaderBalancer.TICK_MILLIS);

@@ -18,7 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a driver must not do; what it does is in {@link MembershipSimulationTest}. */
+/** Edge cases. {@link MembershipSimulationTest} covers normal operation. */
 @Timeout(30)
 class MembershipDriverTest {
 
@@ -107,7 +107,7 @@ class MembershipDriverTest {
   }
 
   @Test
-  void aLeaderThatLeavesHandsOverToTheFirstThatCanLead() throws InterruptedException {
+  void leavingLeaderTransfersToTheFirstEligibleVoter() throws InterruptedException {
     FakeMetadata metadata = new FakeMetadata();
     for (int id = 1; id <= 4; id++) {
       metadata.commit(Commands.register(id));
@@ -125,9 +125,9 @@ class MembershipDriverTest {
     assertThat(groups.movedTo).containsExactly(3);
   }
 
-  /** The group may have gone on long ago: alone once more, its replica would split it. */
+  /** Repeating a finished recovery would split the group. */
   @Test
-  void anOldCopyOfTheMetadataMakesNoReplicaTheOnlyMember() throws InterruptedException {
+  void staleMetadataDoesNotTriggerUnsafeRecovery() throws InterruptedException {
     FakeMetadata metadata = new FakeMetadata();
     for (int id = 1; id <= 3; id++) {
       metadata.commit(Commands.register(id));

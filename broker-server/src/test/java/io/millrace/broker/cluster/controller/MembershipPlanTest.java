@@ -52,7 +52,7 @@ class MembershipPlanTest {
     return new TreeSet<>(Arrays.asList(names));
   }
 
-  /** All that are named run, and all voters have the configuration. */
+  /** All listed replicas are running, and all voters have the configuration. */
   private static Step next(
       RaftMember self, Set<RaftMember> voters, PartitionEntry target, RaftMember... running) {
     Set<RaftMember> all = new TreeSet<>(voters);
@@ -77,21 +77,21 @@ class MembershipPlanTest {
   }
 
   @Test
-  void aFounderThatNeverCameAndShallNotVoteAnyMoreIsNotWaitedFor() {
+  void ignoresADemotedUnregisteredVoter() {
     ReplicaEntry never = new ReplicaEntry(3, ReplicaEntry.NO_DIRECTORY, 0, true, Role.LEARNER);
     PartitionEntry target = target(0, voter(1, 0), voter(2, 0), voter(4, 0), never);
     assertThat(next(B1, set(B1, B2, m(4, 0)), target)).isInstanceOf(Done.class);
   }
 
   @Test
-  void nobodyGoesBeforeTheNewOneIsFilled() {
+  void waitsForTheNewReplicaToResync() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
     assertVoters(next(B1, FOUNDERS, target, m(4, 1)), B1, B2, m(4, 1));
   }
 
   @Test
-  void aNewLearnerWaitsForNobodyWhoIsAway() {
+  void addsALearnerWhileAVoterIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 1));
     Set<RaftMember> up = set(B1, B2, m(4, 1));
     Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
@@ -101,7 +101,7 @@ class MembershipPlanTest {
   }
 
   @Test
-  void whoLeftIsReportedOnce() {
+  void reportsARemovalOnce() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     Step step = next(B1, set(B1, B2, m(4, 1)), target);
     assertThat(step).isInstanceOf(Report.class);
@@ -109,17 +109,17 @@ class MembershipPlanTest {
   }
 
   @Test
-  void whoLeftIsNotReportedBeforeAllThatStayKnowIt() {
+  void reportsARemovalOnlyAfterAllVotersHaveIt() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     Set<RaftMember> voters = set(B1, B2, m(4, 1));
     Step step =
         MembershipPlan.next(
             new Situation(B1, true, voters, set(), target, voters, set(B1, m(4, 1))));
-    assertThat(step).isEqualTo(new Wait("for [b2:0] to have the present members in its log"));
+    assertThat(step).isEqualTo(new Wait("for [b2:0] to receive the current configuration"));
   }
 
   @Test
-  void oneThatStaysAndIsAwayHoldsUpTheNextChange() {
+  void waitsForARemainingVoterThatIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B3, m(4, 1));
     Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
@@ -127,7 +127,7 @@ class MembershipPlanTest {
   }
 
   @Test
-  void oneThatGoesMayBeAway() {
+  void removesAVoterThatIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B2, m(3, 1));
     assertVoters(
@@ -138,14 +138,14 @@ class MembershipPlanTest {
   }
 
   @Test
-  void theReplicaOfTheSameBrokerIsTheOneThatGoes() {
+  void swapsReplicasOnTheSameBrokerFirst() {
     PartitionEntry target =
         target(2, voter(1, 0), voter(3, 1), voter(4, 2), leaving(2, 0), leaving(3, 0));
     assertVoters(next(B1, FOUNDERS, target, m(3, 1)), B1, B2, m(3, 1));
   }
 
   @Test
-  void anUnsettledConfigurationIsWaitedFor() {
+  void waitsForTheConfigurationToCommit() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     assertThat(
             MembershipPlan.next(
@@ -155,19 +155,19 @@ class MembershipPlanTest {
   }
 
   @Test
-  void aMemberThatTheMetadataDoesNotKnowYetIsNotTakenOut() {
+  void keepsAMemberNewerThanTheMetadata() {
     PartitionEntry old = target(0, voter(1, 0), voter(2, 0), voter(3, 0));
     assertThat(next(B1, set(B1, B2, m(4, 1)), old)).isInstanceOf(Wait.class);
   }
 
   @Test
-  void aMemberThatTheMetadataKnewAndForgotIsTakenOut() {
+  void removesARetiredMember() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0));
     assertVoters(next(B1, set(B1, B2, B3, m(4, 1)), target), B1, B2, B3);
   }
 
   @Test
-  void theLeaderHandsOverBeforeItGoes() {
+  void transfersLeadershipBeforeLeaving() {
     PartitionEntry target = target(1, voter(4, 1), voter(2, 0), voter(3, 0), leaving(1, 0));
     assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
     assertThat(next(B1, FOUNDERS, target, m(4, 1))).isEqualTo(new MoveLeader(List.of(2, 3)));
@@ -175,7 +175,7 @@ class MembershipPlanTest {
   }
 
   @Test
-  void aLeaderThatGoesWithAllOthersGoesLast() {
+  void removesTheLeaderLast() {
     PartitionEntry target =
         target(
             3, voter(4, 1), voter(5, 2), voter(6, 3), leaving(1, 0), leaving(2, 0), leaving(3, 0));
@@ -183,7 +183,7 @@ class MembershipPlanTest {
     assertVoters(first, B1, B3, m(4, 1));
   }
 
-  /** An even number of voters is not avoidable with one, and short. */
+  /** A group of one briefly needs two voters. */
   @Test
   void aGroupOfOneGrowsBeforeItShrinks() {
     PartitionEntry target = target(1, voter(2, 1), leaving(1, 0));
@@ -209,7 +209,7 @@ class MembershipPlanTest {
   }
 
   @Test
-  void whenFewerAreWantedAllOthersGoAtOnce() {
+  void removesSurplusVotersTogether() {
     PartitionEntry target =
         target(0, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 0), learner(5, 0));
     Set<RaftMember> all = set(B1, B2, B3, m(4, 0), m(5, 0));

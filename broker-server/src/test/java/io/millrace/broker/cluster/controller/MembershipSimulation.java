@@ -29,10 +29,9 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Drivers of all brokers at work on one group: each with a copy of the metadata that lags, leaders
- * that come and go at any point of a change, deposed leaders that do not know it, commands that set
- * and take back targets. Never is the directory of a member deleted, never are there fewer voters
- * than wanted, and once it is quiet the group is at its target.
+ * Simulates the drivers of all brokers on one Raft group, with lagging metadata, leader changes,
+ * deposed leaders and cancelled reassignments. A member's directory must never be deleted, the
+ * voter count must never drop below the target, and the group must converge.
  */
 final class MembershipSimulation {
 
@@ -46,7 +45,7 @@ final class MembershipSimulation {
   private final Map<Integer, MembershipDriver> drivers = new TreeMap<>();
   private long clock;
 
-  // The group: what is committed, and what each replica has in its log of it.
+  // The committed configuration, and each replica's copy.
   private Set<RaftMember> voters = new TreeSet<>();
   private long confIndex = 1;
   private long confTerm = 1;
@@ -55,13 +54,10 @@ final class MembershipSimulation {
   private final Set<RaftMember> deleted = new TreeSet<>();
   private long term = 1;
   private RaftMember leader;
-  // Who believes that it leads, and what it believes.
+  // The views of brokers that consider themselves leader.
   private final Map<Integer, LedRaftGroups.LeaderState> beliefs = new TreeMap<>();
 
-  /**
-   * A change whose new member has caught up without being heard: it goes on when an entry is
-   * appended, or ends with the term.
-   */
+  /** A change that stalls until an entry is appended or the term ends. */
   private record Unheard(Set<RaftMember> voters, CompletableFuture<String> outcome) {}
 
   private Unheard unheard;
@@ -89,7 +85,7 @@ final class MembershipSimulation {
       MetadataResult result = truth.commit(command);
       return CompletableFuture.completedFuture(
           random.nextInt(10) == 0
-              ? MetadataResults.error(ErrorCode.OUTCOME_UNKNOWN, "the answer is lost")
+              ? MetadataResults.error(ErrorCode.OUTCOME_UNKNOWN, "the response was lost")
               : result);
     }
   }
@@ -134,7 +130,7 @@ final class MembershipSimulation {
       }
       commitConfiguration(new TreeSet<>(newVoters));
       if (fate == 1) {
-        // Committed, and nobody is left to say so.
+        // The change committed, but its leader never learns that.
         elect();
         return CompletableFuture.completedFuture("Leader stepped down.");
       }
@@ -178,9 +174,7 @@ final class MembershipSimulation {
     }
 
     @Override
-    public void reportProgress(Map<RaftGroupId, String> progress) {
-      // Nobody looks.
-    }
+    public void reportProgress(Map<RaftGroupId, String> progress) {}
   }
 
   private void commitConfiguration(Set<RaftMember> newVoters) {
@@ -201,7 +195,7 @@ final class MembershipSimulation {
     }
   }
 
-  /** Somebody with the newest configuration; the old leader may go on to believe in itself. */
+  /** Elects a replica with the latest configuration. The old leader may not notice. */
   private void elect() {
     List<RaftMember> able =
         voters.stream()
@@ -270,7 +264,7 @@ final class MembershipSimulation {
             : MetadataCommands.setTargets(truth.truth(), Map.of(KEY, brokers.subList(0, 3))));
   }
 
-  /** What a broker does with its directories; only with metadata that are known to be fresh. */
+  /** Reconciles a broker's directories from current metadata. */
   private void reconcile(int broker) {
     PartitionEntry target = truth.truth().group(KEY);
     for (ReplicaEntry removed : target.removed()) {
@@ -285,7 +279,7 @@ final class MembershipSimulation {
     for (ReplicaEntry replica : truth.truth().group(KEY).replicas()) {
       if (replica.broker() == broker && !running.contains(RaftMember.of(replica))) {
         truth.commit(Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.idx())));
-        // Filled: it has the configurations of the leader up to now.
+        // A resync copies the leader's configurations.
         running.add(RaftMember.of(replica));
         held.put(RaftMember.of(replica), confIndex);
       }
@@ -307,7 +301,7 @@ final class MembershipSimulation {
         }
       }
       default -> {
-        // Deposed leaders notice late: what they still do must be harmless.
+        // Deposed leaders keep acting for a while, which must be harmless.
         if (random.nextInt(8) == 0) {
           beliefs.keySet().removeIf(b -> leader == null || b != leader.broker());
         }
@@ -315,7 +309,7 @@ final class MembershipSimulation {
     }
   }
 
-  /** Changes that went on because an entry was appended for them. */
+  /** Counts stalled changes that a no-op resumed. */
   int nudged() {
     return nudged;
   }

@@ -33,7 +33,7 @@ class ReassignmentPlannerProperties {
     List<List<Integer>> placed = new ArrayList<>();
     Random random = new Random(seed);
     for (int p = 0; p < partitions; p++) {
-      // Crowded at the begin, as when brokers were added later.
+      // Start unbalanced, as if brokers had been added.
       List<Integer> some = new ArrayList<>(ids.subList(0, 3 + random.nextInt(brokers - 2)));
       Collections.shuffle(some, random);
       placed.add(some.subList(0, 3));
@@ -52,7 +52,7 @@ class ReassignmentPlannerProperties {
   }
 
   @Property(tries = 200)
-  void aPlanEvensOutAndKeepsTheNumberOfReplicas(
+  void balancesAndKeepsTheReplicationFactor(
       @ForAll @IntRange(min = 4, max = 7) int brokers,
       @ForAll @IntRange(min = 1, max = 30) int partitions,
       @ForAll long seed) {
@@ -71,7 +71,7 @@ class ReassignmentPlannerProperties {
   }
 
   @Property(tries = 200)
-  void aDrainEndsWithNothingOnTheBrokerAndMovesNothingElse(
+  void drainMovesOnlyTheDrainingBrokersReplicas(
       @ForAll @IntRange(min = 4, max = 7) int brokers,
       @ForAll @IntRange(min = 1, max = 30) int partitions,
       @ForAll long seed) {

@@ -23,7 +23,7 @@ class MetadataGroupTest {
   }
 
   @Test
-  void listenersAreToldOncePerRunOfEntries() {
+  void notifiesListenersOncePerBatch() {
     AtomicInteger told = new AtomicInteger();
     group.addListener(told::incrementAndGet);
     apply(3, Commands.register(1));
@@ -60,7 +60,7 @@ class MetadataGroupTest {
   }
 
   @Test
-  void aRestartedReplicaShowsNothingOlderThanBefore() {
+  void stateDoesNotRegressDuringReplay() {
     apply(3, Commands.register(1));
     ByteString older = group.checkpoint();
     apply(4, Commands.register(2));
@@ -129,7 +129,7 @@ class MetadataGroupTest {
   }
 
   @Test
-  void aFailedReplicaLeadsNoMore() {
+  void failedReplicaStopsLeading() {
     group.leaderChanged(1, 3);
     group.leaderStarted(3);
     assertThat(group.isReady()).isTrue();

@@ -120,7 +120,7 @@ class MetadataStateProperties {
   }
 
   @Property(tries = 300)
-  void whatMustNeverHappenDoesNot(@ForAll("commands") List<MetadataCommand> all) {
+  void invariantsHold(@ForAll("commands") List<MetadataCommand> all) {
     MetadataState state = MetadataState.EMPTY;
     Map<Integer, UUID> incarnations = new HashMap<>();
     Set<Long> producerIds = new HashSet<>();

@@ -62,7 +62,7 @@ class MetadataStateTest {
   }
 
   @Test
-  void aCopiedDirectoryIsNoSecondBroker() {
+  void rejectsACopiedDirectory() {
     assertRefused(
         apply(Commands.register(4, FakeCluster.incarnation(1))),
         ErrorCode.INCARNATION_MISMATCH,
@@ -80,8 +80,9 @@ class MetadataStateTest {
     }
     assertThat(MetadataResults.isDone(apply(MetadataCommands.setFeatureLevel(2)))).isTrue();
     assertThat(state.featureLevel()).isEqualTo(2);
-    assertRefused(apply(Commands.register(4)), ErrorCode.UNSUPPORTED_VERSION, "level 1", "is at 2");
-    assertRefused(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REJECTED, "below");
+    assertRefused(
+        apply(Commands.register(4)), ErrorCode.UNSUPPORTED_VERSION, "level 1", "2 is required");
+    assertRefused(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REJECTED, "cannot lower");
   }
 
   @Test
@@ -108,7 +109,7 @@ class MetadataStateTest {
   }
 
   @Test
-  void theSameCreateTwiceIsOneTopic() {
+  void createIsIdempotent() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
     apply(Commands.started(1, new ReplicaId(FIRST, 0, 0)));
     TopicEntry before = state.topic("orders");
@@ -147,7 +148,6 @@ class MetadataStateTest {
     assertRefused(
         apply(Commands.create("a", FIRST, List.of(1, 2, 3), List.of(1))),
         ErrorCode.NOT_READY,
-        "partition 1",
         "1 brokers instead of 3");
     assertRefused(apply(Commands.create("a", FIRST, List.of())), ErrorCode.REJECTED, "0");
     assertThat(state.topics()).isEmpty();
@@ -166,7 +166,7 @@ class MetadataStateTest {
   }
 
   @Test
-  void onlyTheVeryTopicIsAltered() {
+  void alterChecksTheTopicId() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
     TopicEntry before = state.topic("orders");
     TopicChanges changes =
@@ -198,7 +198,7 @@ class MetadataStateTest {
         apply(MetadataCommands.deleteTopic("orders", ByteString.EMPTY)),
         ErrorCode.UNKNOWN_TOPIC,
         "orders",
-        "deleted already");
+        "there is no topic");
   }
 
   @Test
@@ -211,9 +211,11 @@ class MetadataStateTest {
         .extracting(r -> r.replica().broker())
         .containsExactly(1, 2, 3);
     MetadataResult removed = apply(Commands.removed(2, replica));
-    assertThat(removed.getReplicas().getChangedList()).containsExactly(replica.toKey());
-    assertThat(apply(Commands.removed(2, replica)).getReplicas().getUnknownList())
-        .containsExactly(replica.toKey());
+    assertThat(MetadataResults.isDone(removed)).isTrue();
+    DeletedTopic tombstone = state.deleted(FIRST);
+    assertThat(tombstone.remaining()).noneMatch(r -> r.replica().broker() == 2);
+    apply(Commands.removed(2, replica));
+    assertThat(state.deleted(FIRST)).isEqualTo(tombstone);
     apply(Commands.removed(3, replica));
     assertThat(state.deleted(FIRST).remaining())
         .extracting(r -> r.replica().broker())
@@ -231,9 +233,7 @@ class MetadataStateTest {
     ReplicaId otherIdx = new ReplicaId(FIRST, 0, 1);
     apply(Commands.started(2, p0));
     MetadataResult result = apply(Commands.started(2, p0, p1, p2, otherIdx));
-    assertThat(result.getReplicas().getUnchangedList()).containsExactly(p0.toKey());
-    assertThat(result.getReplicas().getChangedList()).containsExactly(p1.toKey());
-    assertThat(result.getReplicas().getUnknownList()).containsExactly(p2.toKey(), otherIdx.toKey());
+    assertThat(MetadataResults.isDone(result)).isTrue();
     assertThat(state.topic(FIRST).partition(0).onBroker(2).started()).isTrue();
     assertThat(state.topic(FIRST).partition(1).onBroker(2).started()).isTrue();
     assertThat(state.topic(FIRST).partition(0).onBroker(1).started()).isFalse();

@@ -51,7 +51,7 @@ class ReassignmentTransitionsTest {
     MetadataState before = metadata.truth();
     MetadataResult result = metadata.commit(command);
     assertThat(MetadataResults.code(result)).isEqualTo(code);
-    assertThat(metadata.truth().changed(before.index(), draft -> {})).isEqualTo(before);
+    assertThat(metadata.truth().draft(before.index()).build()).isEqualTo(before);
     return result.getErrorText();
   }
 
@@ -68,7 +68,7 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void whoGoesStaysUntilTheLeaderOfTheClaimedTermSaysThatItLeft() {
+  void onlyTheClaimedTermMayReportARemoval() {
     commit(target(4, 2, 1));
     assertThat(orders().replicas())
         .containsExactly(
@@ -93,7 +93,7 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void aReportCannotRemoveWhatIsWanted() {
+  void reportCannotRemoveATargetVoter() {
     commit(target(1, 2, 4));
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
     commit(MetadataCommands.replicasLeft(1, KEY, 5, List.of(replica(4, 1, false, Role.VOTER))));
@@ -101,7 +101,7 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void anIdxIsGivenOutOnce() {
+  void idxIsNeverReused() {
     commit(target(1, 2, 4));
     commit(target(1, 2, 5));
     commit(target(1, 2, 4));
@@ -115,7 +115,7 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void aChangeIsTakenBackToWhereItBegan() {
+  void cancelRestoresTheOriginalAssignment() {
     commit(target(1, 2, 4));
     commit(target(1, 5, 4));
     commit(MetadataCommands.cancelTargets(List.of()));
@@ -124,13 +124,13 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void targetsThatMakeNoSenseAreRefusedAsAWhole() {
+  void rejectsInvalidTargetsAtomically() {
     assertThat(refusal(target(1, 2), ErrorCode.REJECTED))
         .contains("2 brokers are named for 3 replicas");
     assertThat(refusal(target(1, 2, 2), ErrorCode.REJECTED)).contains("broker 2 is named twice");
     MetadataCommand old = target(1, 2, 4);
     commit(register(4, new UUID(9, 9), true));
-    assertThat(refusal(old, ErrorCode.REJECTED)).contains("plan again");
+    assertThat(refusal(old, ErrorCode.REJECTED)).contains("assigned data directory");
     commit(MetadataCommands.setDraining(5, true));
     assertThat(refusal(target(1, 2, 5), ErrorCode.REJECTED)).contains("being decommissioned");
   }
@@ -142,7 +142,7 @@ class ReassignmentTransitionsTest {
     commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving()));
     UUID other = new UUID(9, 9);
     assertThat(refusal(register(2, other, false), ErrorCode.INCARNATION_MISMATCH))
-        .contains("a wiped or replaced directory cannot take its place");
+        .contains("broker format --join");
     commit(register(2, other, true));
     assertThat(orders().voters())
         .containsExactly(
@@ -150,7 +150,7 @@ class ReassignmentTransitionsTest {
             new ReplicaEntry(2, other, 2, false),
             replica(4, 1, false, Role.VOTER));
     assertThat(orders().leaving()).containsExactly(replica(2, 0, true, Role.LEAVING));
-    // What was to be deleted on a disk that is lost will never be reported.
+    // Deletions on a lost disk are never reported.
     assertThat(orders().removed()).hasSize(1);
     commit(register(3, new UUID(9, 10), true));
     assertThat(orders().removed()).isEmpty();
@@ -172,9 +172,9 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void aBrokerIsForgottenWhenItHasNothing() {
+  void forgetsOnlyADrainedBroker() {
     assertThat(refusal(MetadataCommands.forgetBroker(5), ErrorCode.REJECTED))
-        .contains("is a part of this cluster");
+        .contains("is still in service");
     commit(MetadataCommands.setDraining(3, true));
     assertThat(refusal(MetadataCommands.forgetBroker(3), ErrorCode.REJECTED))
         .contains("still has replicas");
@@ -190,11 +190,11 @@ class ReassignmentTransitionsTest {
     commit(MetadataCommands.setDraining(5, true));
     assertThat(refusal(MetadataCommands.setDraining(1, true), ErrorCode.NOT_ENOUGH_BROKERS))
         .contains("topic orders has 3 replicas")
-        .contains("only 2 brokers take replicas");
+        .contains("only 2 brokers would remain");
   }
 
   @Test
-  void aGroupThatGoesOnAloneHasNewReplicasInThePlaceOfAllOthers() {
+  void recoveryReplacesAllOtherReplicas() {
     commit(MetadataCommands.lossAccepted(KEY, new RaftMember(2, 0), 8, 0, "two disks"));
     assertThat(orders().soleSurvivor()).isEqualTo(new RaftMember(2, 0));
     assertThat(orders().voters())
@@ -205,7 +205,7 @@ class ReassignmentTransitionsTest {
     assertThat(orders().isRetired(1, 0)).isTrue();
     assertThat(metadata.truth().losses())
         .containsExactly(new AcceptedLoss(metadata.truth().index(), KEY.groupName(), "two disks"));
-    // A leader of before, which nobody follows, is no reason to end it.
+    // A stale leader's claim does not end the recovery.
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 8L)));
     assertThat(orders().soleSurvivor()).isNotNull();
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 9L)));
@@ -221,20 +221,20 @@ class ReassignmentTransitionsTest {
     assertThat(metadata.truth().losses()).isEmpty();
   }
 
-  /** Its new members would be cut off, with all that they have acknowledged since. */
+  /** A second recovery would drop the new members and their acknowledged records. */
   @Test
-  void whatWasDecidedBeforeAGroupWentOnDoesNotMakeItAloneAgain() {
+  void rejectsARepeatedRecovery() {
     MetadataCommand decided =
         MetadataCommands.lossAccepted(KEY, new RaftMember(2, 0), 8, 0, "two disks");
     commit(decided);
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 9L)));
-    assertThat(refusal(decided, ErrorCode.REJECTED)).contains("other replicas");
+    assertThat(refusal(decided, ErrorCode.REJECTED)).contains("replicas of orders-0 have changed");
     assertThat(orders().soleSurvivor()).isNull();
   }
 
-  /** A leader of a term that the survivor never saw is lost, and must not keep it from leading. */
+  /** A lost leader's higher term must not fence the survivor. */
   @Test
-  void aSurvivorLeadsWhateverTermTheLostOnesHadClaimed() {
+  void recoveryResetsTheClaimedTerm() {
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 12L)));
     commit(MetadataCommands.lossAccepted(KEY, new RaftMember(2, 0), 8, 0, "two disks"));
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 9L)));
@@ -244,7 +244,7 @@ class ReassignmentTransitionsTest {
 
   /** It leads already when the entry is committed, and may have claimed its term before. */
   @Test
-  void theMetadataGroupIsNotAskedToGoOnAloneOnceMore() {
+  void metadataRecoveryDoesNotResetTwice() {
     commit(MetadataCommands.claimChanges(2, Map.of(RaftGroupId.METADATA, 9L)));
     commit(
         MetadataCommands.lossAccepted(

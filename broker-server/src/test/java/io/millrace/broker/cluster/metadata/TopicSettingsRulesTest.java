@@ -1,17 +1,15 @@
 package io.millrace.broker.cluster.metadata;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.millrace.broker.cluster.Durability;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules.Refusal;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
-import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class TopicSettingsRulesTest {
@@ -21,41 +19,39 @@ class TopicSettingsRulesTest {
   }
 
   private static void assertRefused(TopicSettings.Builder settings, String... texts) {
-    Optional<Refusal> refusal = TopicSettingsRules.checkSettings(settings.build());
-    assertThat(refusal).isPresent();
-    assertThat(refusal.get().code()).isEqualTo(ErrorCode.INVALID_SETTING);
-    assertThat(refusal.get().text()).contains(texts);
+    var refusal = rejection(() -> TopicSettingsRules.checkSettings(settings.build()));
+    assertThat(refusal.code()).isEqualTo(ErrorCode.INVALID_SETTING);
+    assertThat(refusal.getMessage()).contains(texts);
   }
 
   private static void assertAllowed(TopicSettings.Builder settings) {
-    assertThat(TopicSettingsRules.checkSettings(settings.build())).isEmpty();
+    TopicSettingsRules.checkSettings(settings.build());
   }
 
   @ParameterizedTest
   @ValueSource(strings = {"a", "orders", "Orders-2.eu_west", "_schemas", "0", "a..b", "a.", "_"})
   void allowsNames(String name) {
-    assertThat(TopicSettingsRules.checkName(name)).isEmpty();
+    TopicSettingsRules.checkName(name);
   }
 
   @ParameterizedTest
   @ValueSource(
       strings = {"", ".", "..", "-a", "a b", "a/b", "a\nb", "ä", "__offsets", "a*", "../x", "a\0"})
   void refusesNames(String name) {
-    Optional<Refusal> refusal = TopicSettingsRules.checkName(name);
-    assertThat(refusal).isPresent();
-    assertThat(refusal.get().code()).isEqualTo(ErrorCode.INVALID_TOPIC_NAME);
-    assertThat(refusal.get().text()).doesNotContain("\n").doesNotContain("\0");
+    var refusal = rejection(() -> TopicSettingsRules.checkName(name));
+    assertThat(refusal.code()).isEqualTo(ErrorCode.INVALID_TOPIC_NAME);
+    assertThat(refusal.getMessage()).doesNotContain("\n").doesNotContain("\0");
   }
 
   @Test
-  void namesHaveALongestLength() {
-    assertThat(TopicSettingsRules.checkName("x".repeat(249))).isEmpty();
-    assertThat(TopicSettingsRules.checkName("x".repeat(250)).orElseThrow().text())
+  void limitsTheNameLength() {
+    TopicSettingsRules.checkName("x".repeat(249));
+    assertThat(rejection(() -> TopicSettingsRules.checkName("x".repeat(250))).getMessage())
         .contains("249", "250");
   }
 
   @Test
-  void nothingGivenIsAllowedAndTakesDefaults() {
+  void unsetSettingsTakeDefaults() {
     assertAllowed(settings());
     TopicSettings three = TopicSettingsRules.withDefaults(settings().build(), 3);
     assertThat(three)
@@ -82,13 +78,13 @@ class TopicSettingsRulesTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"2,2", "4,3"})
-  void evenReplicaCountsAreRefusedWithTheReason(int replicas, int majority) {
+  @ValueSource(ints = {2, 4})
+  void evenReplicaCountsAreRefusedWithTheReason(int replicas) {
     assertRefused(
         settings().setReplicas(replicas),
         "replicas " + replicas,
         "1, 3 or 5",
-        "majority of " + replicas + " is " + majority);
+        "no additional failure");
   }
 
   @ParameterizedTest
@@ -143,7 +139,7 @@ class TopicSettingsRulesTest {
   }
 
   @Test
-  void aLimitThatDeletesNothingIsAboveTheOneThatDoes() {
+  void maxPartitionBytesMustExceedRetention() {
     assertAllowed(settings().setMaxPartitionBytes(1 << 20));
     assertRefused(settings().setMaxPartitionBytes(1000), "max partition bytes 1000", "1048576 to");
     assertAllowed(settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(1 << 20));
@@ -196,7 +192,7 @@ class TopicSettingsRulesTest {
 
   private static TopicSettings alter(TopicSettings now, TopicChanges.Builder changes) {
     TopicChanges complete = TopicSettingsRules.completeChanges(now, changes.build());
-    assertThat(TopicSettingsRules.checkChanges(now, complete)).isEmpty();
+    TopicSettingsRules.checkChanges(now, complete);
     return TopicSettingsRules.changed(now, complete);
   }
 
@@ -219,30 +215,32 @@ class TopicSettingsRulesTest {
     assertThat(alter(aged, TopicChanges.newBuilder().setRetentionMillis(20_000)).getSegmentMillis())
         .isEqualTo(2000);
     assertThat(
-            TopicSettingsRules.checkChanges(
-                    plain, TopicChanges.newBuilder().setSegmentBytes(0).build())
-                .orElseThrow()
-                .text())
+            rejection(
+                    () ->
+                        TopicSettingsRules.checkChanges(
+                            plain, TopicChanges.newBuilder().setSegmentBytes(0).build()))
+                .getMessage())
         .contains("segment bytes 0");
   }
 
   @Test
   void eachReplicaNeedsABrokerAndAMajorityOfThemNow() {
-    assertThat(TopicSettingsRules.checkBrokers(3, 3, 3)).isEmpty();
-    assertThat(TopicSettingsRules.checkBrokers(3, 3, 2)).isEmpty();
-    assertThat(TopicSettingsRules.checkBrokers(5, 5, 3)).isEmpty();
-    assertThat(TopicSettingsRules.checkBrokers(5, 5, 2)).isPresent();
-    assertThat(TopicSettingsRules.checkBrokers(3, 2, 2)).isPresent();
-    Refusal refusal = TopicSettingsRules.checkBrokers(3, 3, 1).orElseThrow();
+    TopicSettingsRules.checkBrokers(3, 3, 3);
+    TopicSettingsRules.checkBrokers(3, 3, 2);
+    TopicSettingsRules.checkBrokers(5, 5, 3);
+    rejection(() -> TopicSettingsRules.checkBrokers(5, 5, 2));
+    rejection(() -> TopicSettingsRules.checkBrokers(3, 2, 2));
+    var refusal = rejection(() -> TopicSettingsRules.checkBrokers(3, 3, 1));
     assertThat(refusal.code()).isEqualTo(ErrorCode.NOT_ENOUGH_BROKERS);
-    assertThat(refusal.text()).contains("replicas 3", "3 are registered", "1 of them reachable");
+    assertThat(refusal.getMessage())
+        .contains("replicas 3", "3 are registered", "1 of them reachable");
   }
 
   @Test
-  void durabilityIsSaidInWords() {
+  void describesDurability() {
     TopicSettings always = TopicSettingsRules.withDefaults(settings().build(), 3);
     assertThat(Durability.describe(always))
-        .contains("fsync=always", "2 of 3 replicas", "synced", "no power cut", "1 lost disk loses");
+        .contains("fsync=always", "2 of 3 replicas", "synced", "any power loss", "tolerated: 1");
     assertThat(
             Durability.describe(
                 always.toBuilder()
@@ -250,10 +248,15 @@ class TopicSettingsRulesTest {
                     .setFsyncIntervalMillis(200)
                     .setReplicas(5)
                     .build()))
-        .contains("fsync=interval", "3 of 5", "200 ms", "one replica loses power", "2 lost disks");
+        .contains("fsync=interval", "3 of 5", "200 ms", "one replica loses power", "tolerated: 2");
     assertThat(
             Durability.describe(
                 always.toBuilder().setFsync(FsyncPolicy.FSYNC_OS).setReplicas(1).build()))
-        .contains("fsync=os", "the only replica", "lost when the broker loses power", "lost disk");
+        .contains(
+            "fsync=os", "the only replica", "lost when the broker loses power", "tolerated: 0");
+  }
+
+  private static CommandRejectedException rejection(Runnable check) {
+    return assertThrows(CommandRejectedException.class, check::run);
   }
 }

@@ -20,7 +20,7 @@ class AppendEntriesGuardTest {
   /** Terms of the entries from index 1 on. */
   private final List<Long> log = new ArrayList<>(List.of(1L, 1L, 2L, 2L));
 
-  /** Of entries whose successors are not in the files yet. */
+  /** Terms of replacement entries that are not on disk yet. */
   private final Map<Long, Long> newest = new HashMap<>();
 
   private long appliedIndex = 3;
@@ -53,7 +53,7 @@ class AppendEntriesGuardTest {
           divergences::add);
 
   @Test
-  void entriesThatAgreeWithWhatWasAppliedPass() {
+  void acceptsEntriesMatchingTheAppliedLog() {
     assertThat(guard.refusal(request(2, 1, 1, 1L, 2L, 2L).build())).isNull();
     assertThat(divergences).isEmpty();
   }
@@ -82,7 +82,7 @@ class AppendEntriesGuardTest {
 
   /** Committed by the others and applied from memory, while a slow disk still has the old entry. */
   @Test
-  void anEntryThatTheFilesHaveNotYetIsNoDivergence() {
+  void unflushedReplacementIsNotDivergence() {
     newest.put(3L, 3L);
     assertThat(guard.refusal(request(3, 2, 1, 3L).build())).isNull();
     assertThat(divergences).isEmpty();
@@ -96,7 +96,7 @@ class AppendEntriesGuardTest {
   }
 
   @Test
-  void aDamagedBatchIsRefusedAndTheReplicaLivesOn() {
+  void rejectsACorruptBatchWithoutStopping() {
     ByteBuffer batch = ControlBatch.encode(ControlType.NO_OP.code(), new byte[] {1, 2, 3});
     AppendEntriesRequest.Builder whole = request(2, 4, 2);
     whole.addEntries(data(2, batch.remaining())).setData(ByteString.copyFrom(batch.duplicate()));
@@ -111,7 +111,7 @@ class AppendEntriesGuardTest {
               .addEntries(data(2, damaged.length))
               .setData(ByteString.copyFrom(damaged))
               .build();
-      assertThat(guard.refusal(request)).as("bit %d", bit).contains("entry 5 was damaged");
+      assertThat(guard.refusal(request)).as("bit %d", bit).contains("entry 5 was corrupted");
     }
     assertThat(divergences).isEmpty();
   }
@@ -128,7 +128,7 @@ class AppendEntriesGuardTest {
 
   /** As the decoder makes it, the data can be any part of a larger array. */
   @Test
-  void aRequestHasRecordsIfOneOfItsBatchesIsNoControlBatch() {
+  void detectsRecordBatches() {
     ByteBuffer control = ControlBatch.encode(ControlType.NO_OP.code(), new byte[] {1, 2, 3});
     int size = control.remaining();
     byte[] records = new byte[size];

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.alipay.sofa.jraft.error.RaftError;
+import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
@@ -22,13 +23,16 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The follower's side, through the door that frames come in by. */
+/** Tests the follower's side through {@link RaftTransport}. */
 @Timeout(60)
 class HeartbeatReceiverTest {
 
@@ -39,29 +43,24 @@ class HeartbeatReceiverTest {
   private final List<Map<Long, Message>> responses =
       Collections.synchronizedList(new ArrayList<>());
   private final List<Map<Long, Message>> late = Collections.synchronizedList(new ArrayList<>());
-  private final List<Map<Long, Message>> taken = Collections.synchronizedList(new ArrayList<>());
-  private final LateResponses lateAnswers =
-      new LateResponses() {
-        @Override
-        public void send(int brokerId, ByteBuf payload) {
-          assertThat(brokerId).isEqualTo(LEADER);
-          late.add(byNumber(payload));
-          payload.release();
-        }
 
-        @Override
-        public void take(int brokerId, ByteBuf payload) throws InvalidProtocolBufferException {
-          HeartbeatBatch.decode(payload);
-          taken.add(byNumber(payload));
-        }
-      };
-  private final RaftTransport requests = new RaftTransport(2, heard::add, timer, lateAnswers);
+  private final ScheduledExecutorService clock = Executors.newSingleThreadScheduledExecutor();
+  private final HeartbeatSender toLeader =
+      new HeartbeatSender(
+          (header, payload, timeoutMillis, handler) -> {
+            late.add(byNumber(payload));
+            payload.release();
+          },
+          clock);
+  private final RaftTransport requests =
+      new RaftTransport(2, heard::add, timer, Map.of(LEADER, toLeader)::get);
   private final Map<String, List<String>> handled = new ConcurrentHashMap<>();
 
   @AfterEach
   void close() throws InterruptedException {
     requests.close();
     timer.stop();
+    clock.shutdownNow();
   }
 
   private static Map<Long, Message> byNumber(ByteBuf payload) {
@@ -136,7 +135,7 @@ class HeartbeatReceiverTest {
   }
 
   @Test
-  void oneFrameOfAnswersForOneFrameOfHeartbeats() {
+  void batchesResponses() {
     HeartbeatBatch.Item[] items = new HeartbeatBatch.Item[100];
     for (int i = 0; i < items.length; i++) {
       addGroup("g" + i);
@@ -144,7 +143,7 @@ class HeartbeatReceiverTest {
     }
     receive(items);
     await().until(() -> answers() == 100);
-    // With a stop of the machine for longer than the window some answers are late.
+    // A pause longer than the window makes some responses late.
     assertThat(responses).hasSize(1);
     for (int i = 0; i < items.length; i++) {
       assertThat(handled.get("g" + i)).containsExactly("1 term " + i);
@@ -162,7 +161,7 @@ class HeartbeatReceiverTest {
   }
 
   @Test
-  void aGroupThatIsBusyHoldsUpNoAnswerButItsOwn() {
+  void busyGroupDelaysOnlyItsOwnResponse() {
     CountDownLatch go = new CountDownLatch(1);
     addGroup(
         "busy",
@@ -179,7 +178,7 @@ class HeartbeatReceiverTest {
       addGroup("g" + i);
       items[i] = item(i, heartbeat("g" + i, i));
     }
-    // The last of its run, and so with others before it that must not wait either.
+    // The busy group is last in its pool task, so the groups before it must not wait.
     items[items.length - 1] = item(39, heartbeat("busy", 39));
     receive(items);
     await().until(() -> answers() == 39);
@@ -213,12 +212,12 @@ class HeartbeatReceiverTest {
   }
 
   @Test
-  void whatCannotBeHandledIsAnsweredWithAnErrorAndHarmsNoOther() {
+  void failedHeartbeatDoesNotAffectOthers() {
     addGroup("good");
     addGroup(
         "stopping",
         (request, answer) -> {
-          answer.accept(success(request)); // As JRaft can: it answers, and then throws.
+          answer.accept(success(request)); // JRaft can respond and then throw.
           throw new IllegalStateException("expected by the test");
         });
     addGroup(
@@ -248,7 +247,7 @@ class HeartbeatReceiverTest {
   }
 
   @Test
-  void bytesThatAreNoHeartbeatsAreRefusedAndAnEmptyFrameIsAnswered() {
+  void rejectsMalformedBatchesAndAcceptsEmptyOnes() {
     receive(Unpooled.wrappedBuffer(new byte[] {1, 2, 3}));
     assertThat(responses).hasSize(1);
     assertThat(responses.get(0)).containsKey(-1L);
@@ -258,11 +257,27 @@ class HeartbeatReceiverTest {
   }
 
   @Test
-  void lateAnswersGoToTheirTaker() {
+  void lateResponsesCompleteTheirHeartbeats() {
+    List<Object> taken = new ArrayList<>();
+    toLeader.send(
+        heartbeat("g", 9),
+        new InvokeCallback() {
+          @Override
+          public void complete(Object response, Throwable error) {
+            taken.add(response);
+          }
+
+          @Override
+          public Executor executor() {
+            return Runnable::run;
+          }
+        },
+        60_000);
+    await().until(() -> toLeader.unanswered() == 1);
     List<Integer> answered = new ArrayList<>();
     ByteBuf payload =
         HeartbeatBatch.encode(
-            UnpooledByteBufAllocator.DEFAULT, List.of(item(9, success(heartbeat("g", 9)))));
+            UnpooledByteBufAllocator.DEFAULT, List.of(item(1, success(heartbeat("g", 9)))));
     requests.handle(
         LEADER,
         RaftHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build(),
@@ -271,8 +286,7 @@ class HeartbeatReceiverTest {
           assertThat(nothing).isNull();
           answered.add(header.getType());
         });
-    assertThat(taken).hasSize(1);
-    assertThat(taken.get(0)).containsKey(9L);
+    assertThat(taken).containsExactly(success(heartbeat("g", 9)));
     assertThat(answered).containsExactly(HeartbeatBatch.ANSWERS);
     assertThat(payload.refCnt()).isZero();
   }

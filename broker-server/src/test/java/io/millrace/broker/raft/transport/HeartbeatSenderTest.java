@@ -42,7 +42,6 @@ class HeartbeatSenderTest {
 
   private static final long LONG_MILLIS = 60_000;
 
-  /** One frame as the link got it. */
   private record Sent(
       RaftHeader header,
       List<HeartbeatBatch.Item> items,
@@ -54,7 +53,6 @@ class HeartbeatSenderTest {
     }
   }
 
-  /** Counts its ends. */
   private static final class Callback implements InvokeCallback {
     final List<String> ends = Collections.synchronizedList(new ArrayList<>());
     final long begunNanos = System.nanoTime();
@@ -151,16 +149,14 @@ class HeartbeatSenderTest {
     return frames.get(index);
   }
 
-  // ------------------------------------------------------------------------------------ one frame
-
   @Test
-  void whatComesWithinTheWindowLeavesTogether() {
+  void batchesWithinTheWindow() {
     List<Callback> callbacks = new ArrayList<>();
     for (int i = 1; i <= 100; i++) {
       callbacks.add(send(i, LONG_MILLIS));
     }
     await().until(() -> frames.stream().mapToInt(f -> f.items().size()).sum() == 100);
-    // A machine that stops for longer than the window splits them; 100 frames they never are.
+    // A pause may split the batch, but never into 100 frames.
     assertThat(frames).hasSizeLessThan(20);
     assertThat(frames).allMatch(f -> f.header().getType() == HeartbeatBatch.REQUESTS);
     for (Sent frame : List.copyOf(frames)) {
@@ -191,7 +187,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void heartbeatsWithOtherTimeoutsLeaveApart() {
+  void separatesDifferentTimeouts() {
     send(1, LONG_MILLIS);
     send(2, 500);
     send(3, LONG_MILLIS);
@@ -204,10 +200,8 @@ class HeartbeatSenderTest {
     }
   }
 
-  // ------------------------------------------------------------------------------- how they end
-
   @Test
-  void aLateAnswerCountsAndADuplicateDoesNot() {
+  void acceptsLateResponsesAndIgnoresDuplicates() {
     Callback early = send(1, LONG_MILLIS);
     Callback late = send(2, LONG_MILLIS);
     await().until(() -> frames.stream().mapToInt(f -> f.items().size()).sum() == 2);
@@ -243,7 +237,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void lossOfTheFrameEndsAllOfIt() {
+  void lostFrameFailsAllItsHeartbeats() {
     Callback timedOut = send(1, LONG_MILLIS);
     frame(0).handler().onFailure(PeerRequestException.timedOut("t"));
     assertThat(timedOut.ends).containsExactly(InvokeTimeoutException.class.getSimpleName());
@@ -256,7 +250,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void anAnswerOfAnotherKindIsAFailure() {
+  void failsOnAnUnexpectedResponseType() {
     Callback callback = send(1, LONG_MILLIS);
     frame(0)
         .answer(
@@ -268,7 +262,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void closingEndsWhatWaits() {
+  void closeFailsQueuedHeartbeats() {
     HeartbeatSender closing =
         new HeartbeatSender(
             (header, payload, timeoutMillis, handler) -> {
@@ -281,28 +275,14 @@ class HeartbeatSenderTest {
     closing.close();
     Callback after = new Callback(Runnable::run);
     closing.send(heartbeat("g", 1), after, LONG_MILLIS);
-    // The window can have ended first, on another thread; then that one tells of the failure.
+    // If the window ended first, the timer thread reports the failure.
     await().untilAsserted(() -> assertThat(waiting.ends).hasSize(1));
     assertThat(after.ends).hasSize(1);
   }
 
+  /** The scheduler is stopped, so only the end of the tick can flush. */
   @Test
-  void memoryThatIsUsedUpIsAFailureLikeOthers() {
-    HeartbeatSender poor =
-        new HeartbeatSender(
-            (header, payload, timeoutMillis, handler) -> {
-              payload.release();
-              throw new OutOfMemoryError("direct memory, as the test says");
-            },
-            clock);
-    Callback callback = new Callback(Runnable::run);
-    poor.send(heartbeat("g", 1), callback, LONG_MILLIS);
-    await().untilAsserted(() -> assertThat(callback.ends).containsExactly("RemotingException"));
-  }
-
-  /** No window is waited for, and none is timed: the clock here does not run. */
-  @Test
-  void whatATickOfTheTimerSendsLeavesAtItsEnd() {
+  void flushesAtTheEndOfATimerTick() {
     clock.shutdownNow();
     for (int group = 1; group <= 3; group++) {
       int term = group;
@@ -314,16 +294,13 @@ class HeartbeatSenderTest {
               TimeUnit.MILLISECONDS);
     }
     await().until(() -> frames.stream().mapToInt(f -> f.items().size()).sum() == 3);
-    // Two if the ticks' border fell between the calls above.
+    // Two if a tick fell between the calls above.
     assertThat(frames).hasSizeLessThan(3);
   }
 
-  // ---------------------------------------------------------------------------------- everything
-
   /**
-   * Any mixture of answers in time, late, twice and never, frames that are lost, refused or cut
-   * off, and threads that send at once: every heartbeat ends once, and with its own answer if at
-   * all.
+   * With concurrent senders, lost frames, and late or duplicate responses, every heartbeat
+   * completes once and never with another's response.
    */
   @ParameterizedTest
   @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8})
@@ -369,7 +346,7 @@ class HeartbeatSenderTest {
                     fate,
                     TimeUnit.MILLISECONDS);
           }
-          // Late ones also of frames that were lost, and after the timeout.
+          // Late responses also arrive for lost and expired frames.
           clock.schedule(
               () -> under[0].answered(late), fate * timeoutMillis / 5, TimeUnit.MILLISECONDS);
         };
@@ -411,10 +388,8 @@ class HeartbeatSenderTest {
     assertThat(under[0].unanswered()).isZero();
   }
 
-  // -------------------------------------------------------------------------------------- format
-
   @Test
-  void probesAndEntriesAreNoHeartbeats() {
+  void distinguishesHeartbeatsFromProbes() {
     AppendEntriesRequest heartbeat = heartbeat("g", 1);
     assertThat(HeartbeatBatch.isHeartbeat(heartbeat)).isTrue();
     assertThat(HeartbeatBatch.isHeartbeat(heartbeat.toBuilder().setData(ByteString.EMPTY).build()))
@@ -423,7 +398,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void aBatchComesBackAsItWas() {
+  void batchRoundTrips() {
     List<HeartbeatBatch.Item> items = new ArrayList<>();
     for (int i = 0; i < 300; i++) {
       items.add(new HeartbeatBatch.Item(i * 1000L, heartbeat("group-" + i, i)));
@@ -434,7 +409,7 @@ class HeartbeatSenderTest {
   }
 
   @Test
-  void bytesThatAreNoBatchAreRefused() {
+  void rejectsMalformedBatches() {
     Message heartbeat = heartbeat("g", 1);
     ByteBuf whole =
         HeartbeatBatch.encode(

@@ -54,7 +54,7 @@ class InstallSnapshotGuardTest {
   }
 
   @Test
-  void afterTheRefillTheSameMessageSucceeds() {
+  void succeedsAfterAResync() {
     lastIndex = 120;
     InstallSnapshotResponse response = answer(5, 80, 3);
     assertThat(response.getSuccess()).isTrue();
@@ -63,7 +63,7 @@ class InstallSnapshotGuardTest {
   }
 
   @Test
-  void anOldLeaderIsNotBelieved() {
+  void ignoresAStaleLeader() {
     InstallSnapshotResponse response = answer(3, 80, 3);
     assertThat(response.getSuccess()).isFalse();
     assertThat(response.getTerm()).isEqualTo(4);

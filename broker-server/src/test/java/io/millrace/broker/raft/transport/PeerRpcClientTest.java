@@ -16,7 +16,7 @@ import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** How a request ends. The client has no network, so each one fails while it is sent. */
+/** The client has no network, so every request fails when it is sent. */
 @Timeout(60)
 class PeerRpcClientTest {
 
@@ -51,17 +51,15 @@ class PeerRpcClientTest {
 
   /** JRaft would never send anything to that follower again. */
   @Test
-  void whatSendingThrowsIsToldAndNotThrown() {
+  void reportsSendFailuresThroughTheCallback() {
     CompletableFuture<Throwable> told = new CompletableFuture<>();
     send(2, HEARTBEAT, (response, error) -> told.complete(error));
     assertThat(told.join()).isInstanceOf(RemotingException.class);
   }
 
-  /**
-   * It can take long: JRaft reads what a lagging follower gets next where its answer is handled.
-   */
+  /** JRaft reads a lagging follower's next entries from disk in the response callback. */
   @Test
-  void anAnswerToEntriesHoldsUpOnlyThoseOfTheSameBroker() {
+  void slowCallbackDoesNotDelayOtherBrokers() {
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();
     for (int i = 0; i < 20; i++) {

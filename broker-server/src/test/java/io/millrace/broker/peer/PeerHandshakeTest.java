@@ -1,11 +1,11 @@
-package io.millrace.broker.security;
+package io.millrace.broker.peer;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.peer.OutgoingHandshake;
-import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.security.PeerTranscript;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerHelloResponse;
@@ -17,7 +17,7 @@ import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-class PeerTranscriptTest {
+class PeerHandshakeTest {
 
   private static final ClusterSecret SECRET =
       ClusterSecret.parse("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f");
@@ -105,7 +105,12 @@ class PeerTranscriptTest {
   private static OutgoingHandshake handshake(PeerNetwork.PeerCheck check) {
     PeerNetwork.LocalIdentity identity =
         new PeerNetwork.LocalIdentity(
-            "shop", 2, "two", () -> InetSocketAddress.createUnresolved("host", 7), () -> false);
+            "shop",
+            2,
+            "two",
+            () -> InetSocketAddress.createUnresolved("host", 7),
+            () -> false,
+            () -> 0);
     return new OutgoingHandshake(identity, 1, PeerChannel.PEER_CONTROL, SECRET, check);
   }
 
@@ -137,15 +142,16 @@ class PeerTranscriptTest {
     assertThat(
             handshake((broker, incarnation) -> null)
                 .challenged(ANSWER.toBuilder().setBrokerId(3).build()))
-        .isEqualTo("broker 3 answers at the address of broker 1; correct cluster.brokers");
+        .isEqualTo("found broker 3 at the address of broker 1; correct cluster.brokers");
     assertThat(
             handshake((broker, incarnation) -> null)
                 .challenged(ANSWER.toBuilder().clearNonce().build()))
         .isEqualTo("its nonce has 0 bytes, not 32");
-    assertThat(
-            handshake((broker, incarnation) -> broker + " is not " + incarnation)
-                .challenged(ANSWER))
-        .isEqualTo("1 is not one");
+    OutgoingHandshake rejecting =
+        handshake((broker, incarnation) -> broker + " is not " + incarnation);
+    rejecting.challenged(ANSWER);
+    byte[] valid = new PeerTranscript(rejecting.hello(), 1, ANSWER).acceptorProof(SECRET);
+    assertThat(rejecting.proven(proof(valid))).isEqualTo("1 is not one");
     assertThat(handshake((broker, incarnation) -> null).hello().getNonce())
         .isNotEqualTo(handshake((broker, incarnation) -> null).hello().getNonce());
   }
@@ -166,7 +172,7 @@ class PeerTranscriptTest {
     String almost = "ab".repeat(31) + "a";
     assertThatThrownBy(() -> ClusterSecret.parse(almost))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("64 hexadecimal digits, this text has 63 characters")
+        .hasMessageContaining("64 hexadecimal digits; found 63 characters")
         .hasMessageNotContaining("abab");
     assertThatThrownBy(() -> ClusterSecret.parse("zz".repeat(32))).hasMessageNotContaining("zz");
   }
