@@ -1,16 +1,16 @@
-
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.ConcurrentHashMap;
-import io.millrace.client.consumer.ConsumerConfig;
-import java.util.concurrent.CountDownLatch;
-import java.util.Map;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.serialization.Serdes;
-import io.millrace.client.consumer.Subscription;
-import io.millrace.client.admin.TopicSpec;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
+
 /**
  * Processes each customer's orders in sequence, with 32 workers on 3 partitions. The 1,000 orders
  * take 20 ms each, so a single thread would need 20 seconds.

@@ -1,21 +1,21 @@
-
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import java.util.concurrent.CountDownLatch;
-import java.time.Duration;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
-import java.util.List;
-import io.millrace.client.MillraceClient;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
-import io.millrace.client.consumer.Subscription;
-import io.millrace.client.admin.TopicSpec;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CountDownLatch;
+
 /**
  * Processes three payments. One succeeds immediately, one succeeds after a delay in a retry topic,
  * and one can never succeed and becomes a dead letter.

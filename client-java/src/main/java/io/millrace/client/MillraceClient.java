@@ -176,29 +176,42 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   /** Joins a consumer group and returns a consumer of byte arrays to poll. */
-public Consumer<byte[], byte[]> consumer(ConsumerConfig config) { return consumer(config, Serdes.bytes(), Serdes.bytes()); }
+  public Consumer<byte[], byte[]> consumer(ConsumerConfig config) {
+    return consumer(config, Serdes.bytes(), Serdes.bytes());
+  }
 
-/** Joins a consumer group in the background and returns a consumer to poll. */
-public <K, V> Consumer<K, V> consumer(ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
-checkOpen();
-FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
-return start(new PollingConsumer<>(context, config, keySerde, valueSerde, publisher)); }
+  /** Joins a consumer group in the background and returns a consumer to poll. */
+  public <K, V> Consumer<K, V> consumer(
+      ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
+    checkOpen();
+    FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+    return start(new PollingConsumer<>(context, config, keySerde, valueSerde, publisher));
+  }
 
-/** Joins a consumer group and calls the handler with byte array records. */
-public Subscription subscribe(ConsumerConfig config, RecordHandler<byte[], byte[]> handler) { return subscribe(config, Serdes.bytes(), Serdes.bytes(), handler); }
+  /** Joins a consumer group and calls the handler with byte array records. */
+  public Subscription subscribe(ConsumerConfig config, RecordHandler<byte[], byte[]> handler) {
+    return subscribe(config, Serdes.bytes(), Serdes.bytes(), handler);
+  }
 
-/** Joins a consumer group in the background and calls the handler on worker threads. */
-public <K, V> Subscription subscribe(ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, RecordHandler<K, V> handler) {
-checkOpen();
-Checks.notNull("handler", handler);
-FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
-return start(new HandlerSubscription<>(context, config, keySerde, valueSerde, publisher, handler)); }
+  /** Joins a consumer group in the background and calls the handler on worker threads. */
+  public <K, V> Subscription subscribe(
+      ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, RecordHandler<K, V> handler) {
+    checkOpen();
+    Checks.notNull("handler", handler);
+    FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+    return start(
+        new HandlerSubscription<>(context, config, keySerde, valueSerde, publisher, handler));
+  }
 
-private <M extends AbstractGroupMember<?, ?>> M start(M member) {
-consumers.add(member);
-member.start(() -> consumers.remove(member));
-if (closeBegun.get()) { member.close(Duration.ZERO); checkOpen(); }
-return member; }
+  private <M extends AbstractGroupMember<?, ?>> M start(M member) {
+    consumers.add(member);
+    member.start(() -> consumers.remove(member));
+    if (closeBegun.get()) {
+      member.close(Duration.ZERO);
+      checkOpen();
+    }
+    return member;
+  }
 
   /** Returns the operations on topics, offsets and consumer groups. */
   public Admin admin() {

@@ -76,7 +76,8 @@ class ConfigTest {
         refused(() -> READER.withOnLost(null), "onLost is null"),
         refused(() -> ConsumerConfig.builder("g").build(), "number of topics and patterns is 0"),
         refused(() -> ConsumerConfig.builder("g", names(500)).build(), "500", "499", "pattern"),
-        refused(() -> ConsumerConfig.builder("g", "x".repeat(240)).build(), "too long together", "239"),
+        refused(
+            () -> ConsumerConfig.builder("g", "x".repeat(240)).build(), "too long together", "239"),
         refused(() -> TopicSpec.of("a/b", 1, 1), "a/b", "'/'"),
         refused(() -> new TopicPartition("a", -1), "partition is -1"),
         refused(() -> TopicSpec.of("x".repeat(250), 1, 1), "250", "249"),

@@ -1,14 +1,12 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.frame.ApiKind;

@@ -1,7 +1,5 @@
 package io.millrace.client;
 
-import java.time.Duration;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -9,6 +7,7 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.Producer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -24,9 +23,11 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   @Test
   void deletedTopicIsDroppedAndDoesNotDelayClose() {
     produce("one", 0, 0, 3);
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one", "t").ackMode(AckMode.MANUAL).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one", "t").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(consumer.poll(Duration.ofMillis(10))) && records.size() == 3);
+    await()
+        .until(() -> records.addAll(consumer.poll(Duration.ofMillis(10))) && records.size() == 3);
     await().until(() -> consumer.assignment().size() == 7);
     cluster.deleteTopic("one");
     await()
@@ -44,7 +45,8 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
   @Test
   void recreatedTopicIsConsumedAsANewTopic() {
     produce("one", 0, 0, 3);
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one").ackMode(AckMode.MANUAL).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> old = new ArrayList<>();
     await().until(() -> old.addAll(consumer.poll(Duration.ofMillis(10))) && old.size() == 3);
     cluster.deleteTopic("one");

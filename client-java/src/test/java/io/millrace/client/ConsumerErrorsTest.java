@@ -1,86 +1,85 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.AckMode;
-import org.junit.jupiter.api.AfterEach;
-import io.millrace.protocol.frame.ApiKind;
-import java.util.ArrayList;
-import org.junit.jupiter.api.BeforeEach;
-import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.errors.CommitFailedException;
-import io.millrace.client.consumer.Consumer;
-import io.millrace.client.consumer.ConsumerRecord;
-import java.util.concurrent.CopyOnWriteArrayList;
-import org.junit.jupiter.params.provider.EnumSource;
-import io.millrace.common.ErrorCode;
-import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.fake.Fault;
-import java.util.List;
-import org.slf4j.LoggerFactory;
-import org.junit.jupiter.params.ParameterizedTest;
-import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.serialization.Serde;
-import io.millrace.client.serialization.Serdes;
-import io.millrace.client.consumer.Subscription;
-import io.millrace.common.TopicPartition;
-import io.millrace.client.errors.UnknownTopicException;
-import io.millrace.client.errors.UnreadableBatchException;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
-
-
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.CircuitBreaker;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.CommitFailedException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.errors.UnreadableBatchException;
+import io.millrace.client.fake.Fault;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.slf4j.LoggerFactory;
 
 /** Failures must reach the application instead of passing silently. */
 class ConsumerErrorsTest extends ConsumerFixture {
 
   private final List<Throwable> errors = new CopyOnWriteArrayList<>();
-private final List<ILoggingEvent> logs = new CopyOnWriteArrayList<>();
-private final Logger logger = (Logger) LoggerFactory.getLogger("io.millrace.client.internal");
+  private final List<ILoggingEvent> logs = new CopyOnWriteArrayList<>();
+  private final Logger logger = (Logger) LoggerFactory.getLogger("io.millrace.client.internal");
 
-@BeforeEach
-void captureLogs() {
-  ListAppender<ILoggingEvent> appender = new ListAppender<>();
-  appender.list = logs;
-  appender.start();
-  logger.addAppender(appender);
-  logger.setAdditive(false);
-  logger.setLevel(Level.WARN);
-}
+  @BeforeEach
+  void captureLogs() {
+    ListAppender<ILoggingEvent> appender = new ListAppender<>();
+    appender.list = logs;
+    appender.start();
+    logger.addAppender(appender);
+    logger.setAdditive(false);
+    logger.setLevel(Level.WARN);
+  }
 
-@AfterEach
-void restoreLogs() {
-  logger.detachAndStopAllAppenders();
-  logger.setAdditive(true);
-  logger.setLevel(null);
-}
+  @AfterEach
+  void restoreLogs() {
+    logger.detachAndStopAllAppenders();
+    logger.setAdditive(true);
+    logger.setLevel(null);
+  }
 
-private List<ILoggingEvent> logged(String text) {
-  return logs.stream().filter(event -> event.getFormattedMessage().contains(text)).toList();
-}
+  private List<ILoggingEvent> logged(String text) {
+    return logs.stream().filter(event -> event.getFormattedMessage().contains(text)).toList();
+  }
 
-/** Fences the member's claim just as its next commit arrives. */
+  /** Fences the member's claim just as its next commit arrives. */
   private void fenceOnCommit() {
     long epoch = cluster.claimEpoch("g", "one", 0);
     AtomicBoolean fenced = new AtomicBoolean();
-    cluster.script((broker, kind, request) -> {
-      if (kind == ApiKind.COMMIT && !fenced.getAndSet(true)) {
-        cluster.fence("g", "one", 0, epoch + 500);
-      }
-      return Fault.NONE;
-    });
+    cluster.script(
+        (broker, kind, request) -> {
+          if (kind == ApiKind.COMMIT && !fenced.getAndSet(true)) {
+            cluster.fence("g", "one", 0, epoch + 500);
+          }
+          return Fault.NONE;
+        });
   }
 
   @Test
@@ -89,7 +88,9 @@ private List<ILoggingEvent> logged(String text) {
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
     poll(consumer);
     fenceOnCommit();
-    assertThatThrownBy(() -> consumer.commit(Duration.ofSeconds(10))).isInstanceOf(CommitFailedException.class).hasMessageContaining("one-0");
+    assertThatThrownBy(() -> consumer.commit(Duration.ofSeconds(10)))
+        .isInstanceOf(CommitFailedException.class)
+        .hasMessageContaining("one-0");
     assertThat(committed("one", 0)).isZero();
   }
 
@@ -97,7 +98,8 @@ private List<ILoggingEvent> logged(String text) {
   @Timeout(10)
   void wakeupBeforePollEndsThatPoll() {
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
+    await()
+        .until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
     consumer.wakeup();
     assertThat(consumer.poll(Duration.ofSeconds(60))).isEmpty();
   }
@@ -105,21 +107,28 @@ private List<ILoggingEvent> logged(String text) {
   @Test
   void rejectedFinalCommitReportsThePartitionAsLost() {
     produce("one", 0, 0, 1);
-    RebalanceListener listener = new RebalanceListener() {
-      @Override
-      public void onReleased(TopicPartition partition) { seen.add("released"); }
+    RebalanceListener listener =
+        new RebalanceListener() {
+          @Override
+          public void onReleased(TopicPartition partition) {
+            seen.add("released");
+          }
 
-      @Override
-      public void onLost(TopicPartition partition) { seen.add("lost"); }
-    };
-    Subscription consumer = client.subscribe(config("one").rebalanceListener(listener).build(), record -> {});
+          @Override
+          public void onLost(TopicPartition partition) {
+            seen.add("lost");
+          }
+        };
+    Subscription consumer =
+        client.subscribe(config("one").rebalanceListener(listener).build(), record -> {});
     await().until(() -> committed("one", 0) == 1);
-    cluster.script((broker, kind, request) -> {
-      if (kind == ApiKind.COMMIT) {
-        cluster.truncate("one", 0, 0); // The committed offset is now out of range.
-      }
-      return Fault.NONE;
-    });
+    cluster.script(
+        (broker, kind, request) -> {
+          if (kind == ApiKind.COMMIT) {
+            cluster.truncate("one", 0, 0); // The committed offset is now out of range.
+          }
+          return Fault.NONE;
+        });
     consumer.close();
     await().until(() -> !seen.isEmpty());
     assertThat(seen).containsExactly("lost");
@@ -130,165 +139,217 @@ private List<ILoggingEvent> logged(String text) {
     produce("t", 0, 0, 1);
     cluster.corrupt("t", 0, 0);
     produce("t", 1, 0, 400);
-    Consumer<byte[], byte[]> consumer = client.consumer(config("t").prefetch(Prefetch.of(10_000).withMaxPollRecords(1)).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("t").prefetch(Prefetch.of(10_000).withMaxPollRecords(1)).build());
     // One record per attempt: partition 1 stays busy for longer than this wait.
-    await().pollInterval(Duration.ofMillis(100)).untilAsserted(() -> assertThatThrownBy(() -> consumer.poll(Duration.ZERO)).isInstanceOf(UnreadableBatchException.class));
+    await()
+        .pollInterval(Duration.ofMillis(100))
+        .untilAsserted(
+            () ->
+                assertThatThrownBy(() -> consumer.poll(Duration.ZERO))
+                    .isInstanceOf(UnreadableBatchException.class));
   }
 
   @Test
   void closeJoinsAnInterruptedHandler() throws Exception {
     produce("one", 0, 0, 1);
     CompletableFuture<Thread> worker = new CompletableFuture<>();
-    Subscription consumer = client.subscribe(config("one").build(), record -> {
-      worker.complete(Thread.currentThread());
-      try {
-        new CountDownLatch(1).await();
-      } finally {
-        await().until(() -> cluster.members("g").isEmpty());
-      }
-    });
+    Subscription consumer =
+        client.subscribe(
+            config("one").build(),
+            record -> {
+              worker.complete(Thread.currentThread());
+              try {
+                new CountDownLatch(1).await();
+              } finally {
+                await().until(() -> cluster.members("g").isEmpty());
+              }
+            });
     Thread thread = worker.get();
     consumer.close(Duration.ZERO);
     assertThat(thread.isAlive()).isFalse();
   }
 
-@Test
-void commitThrowsOnceIfThePartitionWasLostBeforeTheCall() {
-  produce("one", 0, 0, 1);
-  Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
-  poll(consumer);
-  long epoch = cluster.claimEpoch("g", "one", 0);
-  cluster.removeMember("g", cluster.members("g").get(0));
-  await().until(() -> cluster.claimEpoch("g", "one", 0) > epoch);
-  assertThatThrownBy(() -> consumer.commit(Duration.ofSeconds(10))).isInstanceOf(CommitFailedException.class);
+  @Test
+  void commitThrowsOnceIfThePartitionWasLostBeforeTheCall() {
+    produce("one", 0, 0, 1);
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
+    poll(consumer);
+    long epoch = cluster.claimEpoch("g", "one", 0);
+    cluster.removeMember("g", cluster.members("g").get(0));
+    await().until(() -> cluster.claimEpoch("g", "one", 0) > epoch);
+    assertThatThrownBy(() -> consumer.commit(Duration.ofSeconds(10)))
+        .isInstanceOf(CommitFailedException.class);
 
-  assertThat(poll(consumer)).hasSize(1);
-  consumer.commit(Duration.ofSeconds(10));
-  assertThat(committed("one", 0)).isEqualTo(1);
-}
+    assertThat(poll(consumer)).hasSize(1);
+    consumer.commit(Duration.ofSeconds(10));
+    assertThat(committed("one", 0)).isEqualTo(1);
+  }
 
-@Test
-void commitTimesOutAndCompletesInTheBackground() {
-  produce("one", 0, 0, 1);
-  Consumer<byte[], byte[]> consumer = client.consumer(config("one").commitInterval(Duration.ZERO).build());
-  poll(consumer);
-  reject(ApiKind.COMMIT, ErrorCode.REJECTED);
-  assertThatThrownBy(() -> consumer.commit(Duration.ZERO)).hasMessageContaining("REQUEST_TIMEOUT");
-  await().until(() -> consumer.health().contains("cannot commit"));
-  cluster.script((broker, kind, request) -> Fault.NONE);
-  await().until(() -> committed("one", 0) == 1);
-}
+  @Test
+  void commitTimesOutAndCompletesInTheBackground() {
+    produce("one", 0, 0, 1);
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").commitInterval(Duration.ZERO).build());
+    poll(consumer);
+    reject(ApiKind.COMMIT, ErrorCode.REJECTED);
+    assertThatThrownBy(() -> consumer.commit(Duration.ZERO))
+        .hasMessageContaining("REQUEST_TIMEOUT");
+    await().until(() -> consumer.health().contains("cannot commit"));
+    cluster.script((broker, kind, request) -> Fault.NONE);
+    await().until(() -> committed("one", 0) == 1);
+  }
 
-private void reject(ApiKind api, ErrorCode code) {
-  cluster.script((broker, kind, request) -> kind == api ? Fault.reject(code) : Fault.NONE);
-}
+  private void reject(ApiKind api, ErrorCode code) {
+    cluster.script((broker, kind, request) -> kind == api ? Fault.reject(code) : Fault.NONE);
+  }
 
-@ParameterizedTest
-@EnumSource(names = {"GROUP_HEARTBEAT", "CLAIM", "COMMIT", "PRODUCE"})
-void requestThatCanNeverSucceedTerminatesTheSubscription(ApiKind api) {
-  produce("one", 0, 0, 1);
-  reject(api, ErrorCode.MALFORMED_REQUEST);
-  Subscription subscription = client.subscribe(config("one").errorListener(errors::add).build(), record -> { throw new PermanentFailureException("poison"); });
-  assertThatThrownBy(subscription::awaitTermination).hasMessageContaining("MALFORMED_REQUEST");
-  assertThat(errors).hasSize(1);
-  assertThat(committed("one", 0)).isNotPositive();
-}
+  @ParameterizedTest
+  @EnumSource(names = {"GROUP_HEARTBEAT", "CLAIM", "COMMIT", "PRODUCE"})
+  void requestThatCanNeverSucceedTerminatesTheSubscription(ApiKind api) {
+    produce("one", 0, 0, 1);
+    reject(api, ErrorCode.MALFORMED_REQUEST);
+    Subscription subscription =
+        client.subscribe(
+            config("one").errorListener(errors::add).build(),
+            record -> {
+              throw new PermanentFailureException("poison");
+            });
+    assertThatThrownBy(subscription::awaitTermination).hasMessageContaining("MALFORMED_REQUEST");
+    assertThat(errors).hasSize(1);
+    assertThat(committed("one", 0)).isNotPositive();
+  }
 
-@Test
-void errorInTheHandlerTerminatesWithoutADeadLetter() {
-  produce("one", 0, 0, 1);
-  Error error = new OutOfMemoryError("simulated");
-  Subscription subscription = client.subscribe(config("one").errorListener(errors::add).build(), record -> { throw error; });
-  assertThatThrownBy(subscription::awaitTermination).hasCause(error);
-  assertThat(errors).hasSize(1);
-  assertThat(subscription.stats().deadLetters()).isZero();
-  assertThat(cluster.members("g")).isEmpty();
+  @Test
+  void errorInTheHandlerTerminatesWithoutADeadLetter() {
+    produce("one", 0, 0, 1);
+    Error error = new OutOfMemoryError("simulated");
+    Subscription subscription =
+        client.subscribe(
+            config("one").errorListener(errors::add).build(),
+            record -> {
+              throw error;
+            });
+    assertThatThrownBy(subscription::awaitTermination).hasCause(error);
+    assertThat(errors).hasSize(1);
+    assertThat(subscription.stats().deadLetters()).isZero();
+    assertThat(cluster.members("g")).isEmpty();
 
-  client.subscribe(config("one").build(), this::see);
-  await().until(() -> seen.contains("v0"));
-}
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> seen.contains("v0"));
+  }
 
-@Test
-void errorInASerdeStopsTheConsumerWithoutCommitting() {
-  produce("one", 0, 0, 1);
-  Error error = new NoClassDefFoundError("simulated");
-  Serde<byte[]> broken = Serdes.of(bytes -> bytes, bytes -> { throw error; });
-  Consumer<byte[], byte[]> consumer = client.consumer(config("one").build(), broken, broken);
-  assertThatThrownBy(() -> consumer.poll(Duration.ofMinutes(1))).isSameAs(error);
-  assertThatThrownBy(() -> consumer.poll(Duration.ZERO)).hasCause(error);
-  consumer.close();
-  assertThat(committed("one", 0)).isZero();
-}
+  @Test
+  void errorInASerdeStopsTheConsumerWithoutCommitting() {
+    produce("one", 0, 0, 1);
+    Error error = new NoClassDefFoundError("simulated");
+    Serde<byte[]> broken =
+        Serdes.of(
+            bytes -> bytes,
+            bytes -> {
+              throw error;
+            });
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").build(), broken, broken);
+    assertThatThrownBy(() -> consumer.poll(Duration.ofMinutes(1))).isSameAs(error);
+    assertThatThrownBy(() -> consumer.poll(Duration.ZERO)).hasCause(error);
+    consumer.close();
+    assertThat(committed("one", 0)).isZero();
+  }
 
-@Test
-void fatalClientErrorTerminatesTheSubscription() {
-  Error error = new OutOfMemoryError("simulated");
-  Subscription subscription = client.subscribe(config("one").build(), this::see);
-  client.consumer(config("missing").errorListener(missing -> { throw error; }).build());
-  assertThatThrownBy(subscription::awaitTermination).hasCause(error);
-}
+  @Test
+  void fatalClientErrorTerminatesTheSubscription() {
+    Error error = new OutOfMemoryError("simulated");
+    Subscription subscription = client.subscribe(config("one").build(), this::see);
+    client.consumer(
+        config("missing")
+            .errorListener(
+                missing -> {
+                  throw error;
+                })
+            .build());
+    assertThatThrownBy(subscription::awaitTermination).hasCause(error);
+  }
 
-@ParameterizedTest
-@EnumSource(AckMode.class)
-void pollDeadLettersAnUndeserializableRecordAndContinues(AckMode mode) {
-  produceKeyed("one", "11", "1x", "13");
-  Serde<Integer> numbers = Serdes.of(number -> Records.bytes(number.toString()), bytes -> Integer.valueOf(Serdes.string().deserialize(bytes)));
-  Consumer<String, Integer> consumer = client.consumer(config("one").ackMode(mode).build(), Serdes.string(), numbers);
-  List<Integer> values = new ArrayList<>();
-  while (committed("one", 0) < 3 || values.size() < 2) {
-    for (ConsumerRecord<String, Integer> record : consumer.poll(Duration.ofMillis(50))) {
-      values.add(record.value());
-      if (mode == AckMode.MANUAL) { assertThat(consumer.ack(record)).isTrue(); }
+  @ParameterizedTest
+  @EnumSource(AckMode.class)
+  void pollDeadLettersAnUndeserializableRecordAndContinues(AckMode mode) {
+    produceKeyed("one", "11", "1x", "13");
+    Serde<Integer> numbers =
+        Serdes.of(
+            number -> Records.bytes(number.toString()),
+            bytes -> Integer.valueOf(Serdes.string().deserialize(bytes)));
+    Consumer<String, Integer> consumer =
+        client.consumer(config("one").ackMode(mode).build(), Serdes.string(), numbers);
+    List<Integer> values = new ArrayList<>();
+    while (committed("one", 0) < 3 || values.size() < 2) {
+      for (ConsumerRecord<String, Integer> record : consumer.poll(Duration.ofMillis(50))) {
+        values.add(record.value());
+        if (mode == AckMode.MANUAL) {
+          assertThat(consumer.ack(record)).isTrue();
+        }
+      }
+      assertThat(Thread.interrupted()).as("test timed out").isFalse();
     }
-    assertThat(Thread.interrupted()).as("test timed out").isFalse();
+    assertThat(values).containsExactly(11, 13);
+    await().until(() -> consumer.stats().deadLetters() == 1);
+    assertThat(cluster.values("one.g.dlq", 0)).containsExactly("1x");
+    assertThat(logged("offset 1 of one-0 to dead-letter topic")).hasSize(1);
   }
-  assertThat(values).containsExactly(11, 13);
-  await().until(() -> consumer.stats().deadLetters() == 1);
-  assertThat(cluster.values("one.g.dlq", 0)).containsExactly("1x");
-  assertThat(logged("offset 1 of one-0 to dead-letter topic")).hasSize(1);
-}
 
-@Test
-void unreadablePartitionIsReportedAndASeekResumesIt() throws Exception {
-  produce("one", 0, 0, 1);
-  produce("one", 0, 1, 1);
-  cluster.corrupt("one", 0, 0);
-  Subscription subscription = client.subscribe(config("one").errorListener(errors::add).build(), this::see);
-  await().until(() -> !errors.isEmpty());
-  assertThat(errors).singleElement().isInstanceOf(UnreadableBatchException.class);
-  assertThat(subscription.awaitTermination(Duration.ZERO)).isFalse();
-  subscription.seek(new TopicPartition("one", 0), 1);
-  await().until(() -> seen.contains("v1"));
-  subscription.close();
-  assertThat(subscription.awaitTermination(Duration.ZERO)).isTrue();
-}
-
-@Test
-void logsRetriesAndDeadLettersWithStackTracesAtALimitedRate() {
-  produce("one", 0, 0, 40);
-  FailurePolicy policy = FailurePolicy.builder().maxAttempts(2).circuitBreaker(CircuitBreaker.DISABLED).build();
-  client.subscribe(config("one").failurePolicy(policy).build(), record -> { throw new IllegalStateException("broken"); });
-  await().until(() -> committed("one", 0) == 40);
-  for (String event : List.of("retrying in", "to dead-letter topic one.g.dlq")) {
-    assertThat(logged(event)).hasSizeBetween(5, 10).allMatch(log -> log.getThrowableProxy().getMessage().equals("broken"));
+  @Test
+  void unreadablePartitionIsReportedAndASeekResumesIt() throws Exception {
+    produce("one", 0, 0, 1);
+    produce("one", 0, 1, 1);
+    cluster.corrupt("one", 0, 0);
+    Subscription subscription =
+        client.subscribe(config("one").errorListener(errors::add).build(), this::see);
+    await().until(() -> !errors.isEmpty());
+    assertThat(errors).singleElement().isInstanceOf(UnreadableBatchException.class);
+    assertThat(subscription.awaitTermination(Duration.ZERO)).isFalse();
+    subscription.seek(new TopicPartition("one", 0), 1);
+    await().until(() -> seen.contains("v1"));
+    subscription.close();
+    assertThat(subscription.awaitTermination(Duration.ZERO)).isTrue();
   }
-}
 
-@Test
-void missingTopicIsReportedOnceAndConsumedWhenCreated() {
-  Subscription subscription = client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-  await().until(() -> !errors.isEmpty());
-  assertThat(subscription.health()).contains("'jbos' does not exist");
-  cluster.createTopic("jbos", 1);
-  await().until(() -> subscription.assignment().size() == 1 && !subscription.health().contains("does not exist"));
-  assertThat(errors).singleElement().isInstanceOf(UnknownTopicException.class);
-  assertThat(logged("'jbos' does not exist")).hasSize(1);
-}
+  @Test
+  void logsRetriesAndDeadLettersWithStackTracesAtALimitedRate() {
+    produce("one", 0, 0, 40);
+    FailurePolicy policy =
+        FailurePolicy.builder().maxAttempts(2).circuitBreaker(CircuitBreaker.DISABLED).build();
+    client.subscribe(
+        config("one").failurePolicy(policy).build(),
+        record -> {
+          throw new IllegalStateException("broken");
+        });
+    await().until(() -> committed("one", 0) == 40);
+    for (String event : List.of("retrying in", "to dead-letter topic one.g.dlq")) {
+      assertThat(logged(event))
+          .hasSizeBetween(5, 10)
+          .allMatch(log -> log.getThrowableProxy().getMessage().equals("broken"));
+    }
+  }
 
-@Test
-void idleMemberLogsAWarning() {
-  client.subscribe(config("one").build(), this::see);
-  client.subscribe(config("one").build(), this::see);
-  await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
-}
+  @Test
+  void missingTopicIsReportedOnceAndConsumedWhenCreated() {
+    Subscription subscription =
+        client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
+    await().until(() -> !errors.isEmpty());
+    assertThat(subscription.health()).contains("'jbos' does not exist");
+    cluster.createTopic("jbos", 1);
+    await()
+        .until(
+            () ->
+                subscription.assignment().size() == 1
+                    && !subscription.health().contains("does not exist"));
+    assertThat(errors).singleElement().isInstanceOf(UnknownTopicException.class);
+    assertThat(logged("'jbos' does not exist")).hasSize(1);
+  }
+
+  @Test
+  void idleMemberLogsAWarning() {
+    client.subscribe(config("one").build(), this::see);
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
+  }
 }

@@ -1,15 +1,11 @@
 package io.millrace.client;
 
-import java.time.Duration;
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
@@ -19,6 +15,7 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -29,6 +26,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import java.lang.ref.WeakReference;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -47,9 +45,13 @@ class ConsumerFailuresTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder()
-                        .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .maxAttempts(2)
+                        .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80))
+                        .build())
+                .build(),
             record -> {
               if (value(record).equals("a1")) {
                 calls.incrementAndGet();
@@ -127,7 +129,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
             config("one")
                 .ackMode(AckMode.AT_MOST_ONCE)
                 .rebalanceListener(listener)
-                .handlerTimeout(Duration.ofSeconds(60)).build(),
+                .handlerTimeout(Duration.ofSeconds(60))
+                .build(),
             record -> {
               throw new IllegalStateException("always");
             });
@@ -148,11 +151,16 @@ class ConsumerFailuresTest extends ConsumerFixture {
     AtomicInteger calls = new AtomicInteger();
     Subscription consumer =
         client.subscribe(
-            ConsumerConfig.builder("g").patterns("orders-*")
-                .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10))
-                .failurePolicy(FailurePolicy.builder()
+            ConsumerConfig.builder("g")
+                .patterns("orders-*")
+                .sessionTimeout(Duration.ofMillis(1_500))
+                .commitInterval(Duration.ofMillis(10))
+                .failurePolicy(
+                    FailurePolicy.builder()
                         .maxAttempts(1)
-                        .retryTopics(Duration.ofMillis(10)).build()).build(),
+                        .retryTopics(Duration.ofMillis(10))
+                        .build())
+                .build(),
             record -> {
               if (value(record).equals("v1") && calls.getAndIncrement() == 0) {
                 throw new io.millrace.client.errors.RetryableFailureException("down");
@@ -174,12 +182,14 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce("one.x", 0, 2, 1);
     List<String> others = Collections.synchronizedList(new ArrayList<>());
     FailurePolicy policy =
-        FailurePolicy.builder()
-            .maxAttempts(1)
-            .retryTopics(Duration.ofMillis(1)).build();
+        FailurePolicy.builder().maxAttempts(1).retryTopics(Duration.ofMillis(1)).build();
     client.subscribe(config("one.x").failurePolicy(policy).build(), failsOnceThen(seen));
     client.subscribe(
-        ConsumerConfig.builder("x.g", "one").sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10)).failurePolicy(policy).build(),
+        ConsumerConfig.builder("x.g", "one")
+            .sessionTimeout(Duration.ofMillis(1_500))
+            .commitInterval(Duration.ofMillis(10))
+            .failurePolicy(policy)
+            .build(),
         failsOnceThen(others));
     String shared = "one.x.g.retry-1";
     await().until(() -> committed(shared, 0) == 2 && cluster.committed("x.g", shared, 0) == 2);
@@ -202,7 +212,10 @@ class ConsumerFailuresTest extends ConsumerFixture {
     produce("one.g.retry-3", 0, 0, 1);
     produce("one", 0, 1, 1);
     client.subscribe(
-        config("one").failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP).build()).build(), this::see);
+        config("one")
+            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP).build())
+            .build(),
+        this::see);
     await().until(() -> committed("one.g.retry-3", 0) == 1 && committed("one", 0) == 1);
     assertThat(seen).containsExactlyInAnyOrder("v0", "v1");
   }
@@ -215,8 +228,11 @@ class ConsumerFailuresTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder()
-                        .backoff(Duration.ofSeconds(60), Duration.ofSeconds(60)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .backoff(Duration.ofSeconds(60), Duration.ofSeconds(60))
+                        .build())
+                .build(),
             record -> {
               inHandler.countDown();
               goOn.await();
@@ -251,8 +267,9 @@ class ConsumerFailuresTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one").build(),
-            
-                Serdes.string(), JsonSerde.of(Order.class), record -> orders.add(record.value()));
+            Serdes.string(),
+            JsonSerde.of(Order.class),
+            record -> orders.add(record.value()));
     await().until(() -> consumer.stats().deadLetters() == 1 && orders.size() == 1);
     assertThat(orders).containsExactly(new Order("bread", 3));
     assertThat(cluster.records("one.g.dlq", 0).get(0).value()).isEqualTo(garbage);
@@ -265,7 +282,11 @@ class ConsumerFailuresTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.QUARANTINE_KEY).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .finalAction(FailurePolicy.Action.QUARANTINE_KEY)
+                        .build())
+                .build(),
             record -> {
               see(record);
               if (value(record).equals("a1")) {
@@ -291,12 +312,15 @@ class ConsumerFailuresTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP)
-                        
-                                .maxAttempts(1_000_000)
-                                .backoff(Duration.ofMillis(1), Duration.ofMillis(10))
-                                .retryBudget(1, 10_000)
-                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofMillis(300), 2)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .finalAction(FailurePolicy.Action.DROP)
+                        .maxAttempts(1_000_000)
+                        .backoff(Duration.ofMillis(1), Duration.ofMillis(10))
+                        .retryBudget(1, 10_000)
+                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofMillis(300), 2))
+                        .build())
+                .build(),
             record -> {
               calls.incrementAndGet();
               if (down.get()) {

@@ -74,7 +74,8 @@ abstract class ConsumerFixture {
 
   static ConsumerConfig.Builder config(String... topics) {
     return ConsumerConfig.builder("g", topics)
-        .sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10));
+        .sessionTimeout(Duration.ofMillis(1_500))
+        .commitInterval(Duration.ofMillis(10));
   }
 
   void see(ConsumerRecord<byte[], byte[]> record) {

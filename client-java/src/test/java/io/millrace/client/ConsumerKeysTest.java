@@ -1,19 +1,17 @@
 package io.millrace.client;
 
-import java.time.Duration;
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.bytes;
 import static io.millrace.client.Records.keyed;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -76,7 +74,9 @@ class ConsumerKeysTest extends ConsumerFixture {
         config("one")
             .prefetch(100)
             .workers(8)
-            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build()).build();
+            .failurePolicy(
+                FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build())
+            .build();
     MillraceClient first = other();
     Subscription consumer =
         first.subscribe(
@@ -119,7 +119,9 @@ class ConsumerKeysTest extends ConsumerFixture {
         client.subscribe(
             config("one")
                 .prefetch(1)
-                .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build())
+                .build(),
             record -> {
               if (broken.get() && value(record).equals("a1")) {
                 throw new io.millrace.client.errors.PermanentFailureException("not yet");

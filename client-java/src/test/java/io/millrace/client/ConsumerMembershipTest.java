@@ -1,13 +1,12 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.Subscription;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.fake.Fault;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
@@ -30,8 +29,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
   @Test
   void slowHandlerKeepsItsMembership() {
     produce("one", 0, 0, 2);
-    ConsumerConfig config =
-        config("one").sessionTimeout(Duration.ofMillis(500)).build();
+    ConsumerConfig config = config("one").sessionTimeout(Duration.ofMillis(500)).build();
     Subscription consumer =
         client.subscribe(
             config,
@@ -172,12 +170,14 @@ class ConsumerMembershipTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .rebalanceListener(new RebalanceListener() {
+                .rebalanceListener(
+                    new RebalanceListener() {
                       @Override
                       public void onLost(TopicPartition partition) {
                         lost.add(partition);
                       }
-                    }).build(),
+                    })
+                .build(),
             record -> {
               see(record);
               inHandler.countDown();
@@ -217,7 +217,8 @@ class ConsumerMembershipTest extends ConsumerFixture {
 
   @Test
   void reportsAPartitionLostWhileItIsReclaimed() {
-    client.subscribe(config("one").rebalanceListener(new RecordingListener()).build(), record -> {});
+    client.subscribe(
+        config("one").rebalanceListener(new RecordingListener()).build(), record -> {});
     await().until(() -> seen.size() == 1);
     cluster.script(
         (broker, kind, request) ->
@@ -283,10 +284,11 @@ class ConsumerMembershipTest extends ConsumerFixture {
     CountDownLatch goOn = new CountDownLatch(1);
     ConsumerConfig config =
         config("one")
-            
-                    .sessionTimeout(Duration.ofMillis(1_500))
-                    .commitInterval(Duration.ofMillis(10))
-                    .handlerTimeout(Duration.ofMillis(200)).leaveOnHandlerTimeout(true).build();
+            .sessionTimeout(Duration.ofMillis(1_500))
+            .commitInterval(Duration.ofMillis(10))
+            .handlerTimeout(Duration.ofMillis(200))
+            .leaveOnHandlerTimeout(true)
+            .build();
     Subscription consumer =
         client.subscribe(
             config,

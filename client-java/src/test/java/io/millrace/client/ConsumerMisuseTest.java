@@ -1,8 +1,5 @@
 package io.millrace.client;
 
-import java.time.Duration;
-import io.millrace.client.consumer.Subscription;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -11,8 +8,10 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.PostponedException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -50,8 +49,6 @@ class ConsumerMisuseTest extends ConsumerFixture {
     private static FailureKind rethrow(Throwable failure) {
       throw (RuntimeException) failure;
     }
-
-    
   }
 
   @ParameterizedTest
@@ -62,7 +59,9 @@ class ConsumerMisuseTest extends ConsumerFixture {
         List.of(FailurePolicy.Action.DEAD_LETTER, FailurePolicy.Action.DROP)) {
       ConsumerConfig config =
           ConsumerConfig.builder("g-" + last, "one")
-              .failurePolicy(FailurePolicy.builder().finalAction(last).classifier(misuse.classifier).build()).build();
+              .failurePolicy(
+                  FailurePolicy.builder().finalAction(last).classifier(misuse.classifier).build())
+              .build();
       seen.clear();
       Subscription consumer =
           client.subscribe(
@@ -171,8 +170,12 @@ class ConsumerMisuseTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder()
-                        .maxAttempts(1).backoff(Duration.ofMillis(10), Duration.ofMillis(10)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .maxAttempts(1)
+                        .backoff(Duration.ofMillis(10), Duration.ofMillis(10))
+                        .build())
+                .build(),
             record -> {
               if (value(record).equals("a1") && postponed.incrementAndGet() <= 3) {
                 throw new PostponedException("not now");
@@ -190,8 +193,11 @@ class ConsumerMisuseTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(
             config("one")
-                .failurePolicy(FailurePolicy.builder()
-                        .backoff(Duration.ofSeconds(3600), Duration.ofSeconds(3600)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .backoff(Duration.ofSeconds(3600), Duration.ofSeconds(3600))
+                        .build())
+                .build(),
             record -> {
               see(record);
               if (value(record).equals("a1")) {

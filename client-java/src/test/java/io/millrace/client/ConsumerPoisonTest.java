@@ -1,22 +1,19 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.keyed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -51,23 +48,32 @@ class ConsumerPoisonTest extends ConsumerFixture {
   private static FailurePolicy policy(Policy policy) {
     return switch (policy) {
       case IN_PLACE ->
-          FailurePolicy.builder().finalAction(Action.DROP)
-              .maxAttempts(1_000_000).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-              .circuitBreaker(CircuitBreaker.DISABLED).build();
+          FailurePolicy.builder()
+              .finalAction(Action.DROP)
+              .maxAttempts(1_000_000)
+              .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+              .circuitBreaker(CircuitBreaker.DISABLED)
+              .build();
       case RETRY_TOPICS ->
           FailurePolicy.builder()
-              .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+              .maxAttempts(2)
+              .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
               .retryTopics(Duration.ofMillis(20), Duration.ofMillis(40))
               // When the other keys are done, everything fails.
-              .circuitBreaker(CircuitBreaker.DISABLED).build();
+              .circuitBreaker(CircuitBreaker.DISABLED)
+              .build();
       case DEAD_LETTER -> FailurePolicy.builder().build();
       case PAUSE_KEY -> FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build();
       case QUARANTINE_KEY -> FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build();
       // One failing key must not open even a sensitive breaker with unlimited retries.
       case CIRCUIT_BREAKER ->
-          FailurePolicy.builder().finalAction(Action.DROP)
-              .maxAttempts(1_000_000).backoff(Duration.ofMillis(5), Duration.ofMillis(10)).retryBudget(1, 1_000_000)
-              .circuitBreaker(new CircuitBreaker(50, 0.5, Duration.ofSeconds(5), 3)).build();
+          FailurePolicy.builder()
+              .finalAction(Action.DROP)
+              .maxAttempts(1_000_000)
+              .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
+              .retryBudget(1, 1_000_000)
+              .circuitBreaker(new CircuitBreaker(50, 0.5, Duration.ofSeconds(5), 3))
+              .build();
     };
   }
 
@@ -88,9 +94,11 @@ class ConsumerPoisonTest extends ConsumerFixture {
         permanent && policy != Policy.CIRCUIT_BREAKER
             ? new PermanentFailureException("poison")
             : new RetryableFailureException("poison");
-    long healthy = millis(ConsumerConfig.builder("healthy", "one").workers(WORKERS).build(), null, null);
+    long healthy =
+        millis(ConsumerConfig.builder("healthy", "one").workers(WORKERS).build(), null, null);
     Subscription[] made = new Subscription[1];
-    long poisoned = millis(config("one").workers(WORKERS).failurePolicy(policy(policy)).build(), failure, made);
+    long poisoned =
+        millis(config("one").workers(WORKERS).failurePolicy(policy(policy)).build(), failure, made);
     System.out.printf(
         "%s: %d records of other keys in %d ms, longest gap %d ms, without poison in %d ms%n",
         policy, OTHERS, poisoned, longestGapMillis, healthy);

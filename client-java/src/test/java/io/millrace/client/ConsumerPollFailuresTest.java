@@ -1,7 +1,5 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -18,6 +16,7 @@ import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
@@ -40,11 +39,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   private static final Exception POISON = new PermanentFailureException("poison");
 
   private static FailurePolicy.Builder inPlace(Action last, int tries, long delayMillis) {
-    return FailurePolicy.builder().finalAction(last)
-        
-                .maxAttempts(tries)
-                .backoff(Duration.ofMillis(delayMillis), Duration.ofMillis(delayMillis))
-                .retryBudget(1, 10_000);
+    return FailurePolicy.builder()
+        .finalAction(last)
+        .maxAttempts(tries)
+        .backoff(Duration.ofMillis(delayMillis), Duration.ofMillis(delayMillis))
+        .retryBudget(1, 10_000);
   }
 
   private Consumer<byte[], byte[]> manual(FailurePolicy policy) {
@@ -53,7 +52,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   }
 
   /** For MANUAL mode, in which a poll does not acknowledge earlier records. */
-  private static List<ConsumerRecord<byte[], byte[]>> poll(Consumer<byte[], byte[]> consumer, int count) {
+  private static List<ConsumerRecord<byte[], byte[]>> poll(
+      Consumer<byte[], byte[]> consumer, int count) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     await()
         .until(
@@ -71,7 +71,9 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
 
   /** Skips records that are no longer current, as an application should. */
   private void handle(
-      Consumer<byte[], byte[]> consumer, Predicate<ConsumerRecord<byte[], byte[]>> fails, Exception failure) {
+      Consumer<byte[], byte[]> consumer,
+      Predicate<ConsumerRecord<byte[], byte[]>> fails,
+      Exception failure) {
     for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofMillis(20))) {
       if (!consumer.isCurrent(record)) {
         continue;
@@ -135,7 +137,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   void nextPollDoesNotAcknowledgeAFailedRecord() {
     produceKeyed("one", "a1", "b1", "a2");
     Consumer<byte[], byte[]> consumer =
-        client.consumer(config("one").failurePolicy(inPlace(Action.DEAD_LETTER, 3, 700).build()).build());
+        client.consumer(
+            config("one").failurePolicy(inPlace(Action.DEAD_LETTER, 3, 700).build()).build());
     AtomicBoolean failed = new AtomicBoolean();
     await()
         .until(
@@ -211,7 +214,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
             config("one")
                 .ackMode(AckMode.MANUAL)
                 .ordering(Ordering.NONE)
-                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 50).build()).build());
+                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 50).build())
+                .build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 2);
     assertThat(consumer.fail(first.get(0), DOWN)).isTrue();
     assertThat(consumer.ack(first.get(1))).isTrue();
@@ -226,9 +230,13 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("one")
-                .failurePolicy(FailurePolicy.builder()
-                        .maxAttempts(2).backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80)).build()).build());
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .maxAttempts(2)
+                        .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80))
+                        .build())
+                .build());
     await()
         .until(
             () -> {
@@ -275,7 +283,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void aPausedKeyWaitsWithoutCreditUntilItIsResumed() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "b3", "a3", "b4", "b5", "b6");
-    Consumer<byte[], byte[]> consumer = manual(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build());
+    Consumer<byte[], byte[]> consumer =
+        manual(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
@@ -283,7 +292,9 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     List<ConsumerRecord<byte[], byte[]>> others = poll(consumer, 3);
     assertThat(values(others)).containsExactly("b4", "b5", "b6");
     others.forEach(consumer::ack);
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.stats().unacknowledged() == 0);
+    await()
+        .until(
+            () -> consumer.poll(Duration.ZERO).isEmpty() && consumer.stats().unacknowledged() == 0);
     PausedKey paused = consumer.pausedKeys().get(0);
     assertThat(paused.key()).isEqualTo(bytes("a"));
     assertThat(paused.records()).isEqualTo(3);
@@ -315,7 +326,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
               return seen.size() == 2;
             });
     assertThat(seen).containsExactly("b1", "b2");
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.pausedKeys().get(0).records() == 2);
+    await()
+        .until(
+            () ->
+                consumer.poll(Duration.ZERO).isEmpty()
+                    && consumer.pausedKeys().get(0).records() == 2);
     assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
     await()
         .until(
@@ -331,7 +346,11 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     produceKeyed("one", "a1", "a2", "a3");
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").prefetch(2).build());
     consumer.pauseKey("one", bytes("a"));
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.pausedKeys().get(0).records() == 3);
+    await()
+        .until(
+            () ->
+                consumer.poll(Duration.ZERO).isEmpty()
+                    && consumer.pausedKeys().get(0).records() == 3);
     String[] more = new String[102];
     Arrays.setAll(more, i -> i < 2 ? "a" + (i + 4) : "b" + i);
     produceKeyed("one", more);
@@ -349,7 +368,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void quarantineDeadLettersTheKeyInOrder() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3", "a4");
-    Consumer<byte[], byte[]> consumer = manual(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build());
+    Consumer<byte[], byte[]> consumer =
+        manual(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build());
     List<ConsumerRecord<byte[], byte[]>> first = poll(consumer, 5);
     assertThat(consumer.fail(first.get(0), POISON)).isTrue();
     first.stream().filter(consumer::isCurrent).forEach(consumer::ack);
@@ -384,16 +404,17 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     Consumer<byte[], byte[]> consumer =
         client.consumer(
             config("one")
-                .failurePolicy(inPlace(Action.DROP, 1_000, 1)
-                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofSeconds(2), 2)).build()).build());
+                .failurePolicy(
+                    inPlace(Action.DROP, 1_000, 1)
+                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofSeconds(2), 2))
+                        .build())
+                .build());
     AtomicBoolean down = new AtomicBoolean(true);
     await()
         .until(
             () -> {
               handle(consumer, r -> down.get(), DOWN);
-              return consumer
-                  .health()
-                  .contains("the circuit breaker is open");
+              return consumer.health().contains("the circuit breaker is open");
             });
     assertThat(consumer.poll(Duration.ofMillis(50))).isEmpty();
     down.set(false);
@@ -462,7 +483,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
         client.consumer(
             config("t")
                 .ackMode(AckMode.MANUAL)
-                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 1).build()).build());
+                .failurePolicy(inPlace(Action.DEAD_LETTER, 3, 1).build())
+                .build());
     List<ConsumerRecord<byte[], byte[]>> all = poll(consumer, 12);
     Subscription next = other().subscribe(config("t").build(), this::see);
     await().until(() -> consumer.assignment().size() == 3);
@@ -503,7 +525,8 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
   @Test
   void failIsRejectedInAtMostOnceMode() {
     produceKeyed("one", "a1");
-    Consumer<byte[], byte[]> atMostOnce = client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
+    Consumer<byte[], byte[]> atMostOnce =
+        client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
     ConsumerRecord<byte[], byte[]> record = poll(atMostOnce).get(0);
     assertThat(atMostOnce.isCurrent(record)).isTrue();
     assertThatThrownBy(() -> atMostOnce.fail(record, DOWN))

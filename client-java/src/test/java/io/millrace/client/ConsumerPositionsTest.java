@@ -1,7 +1,5 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -15,6 +13,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
@@ -59,12 +58,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     await().until(() -> seen.size() == 5);
     assertThat(seen).isEqualTo(numbers(100, 5));
     assertThat(consumer.health()).contains("t-0: position 0; held");
-    await()
-        .until(
-            () ->
-                consumer
-                    .health()
-                    .contains("5 partitions are caught up"));
+    await().until(() -> consumer.health().contains("5 partitions are caught up"));
     consumer.resume(List.of(T0));
     await().until(() -> seen.size() == 10);
   }
@@ -110,12 +104,14 @@ class ConsumerPositionsTest extends ConsumerFixture {
     Subscription next =
         client.subscribe(
             config("one")
-                .rebalanceListener(new RebalanceListener() {
+                .rebalanceListener(
+                    new RebalanceListener() {
                       @Override
                       public void onRecordsLost(TopicPartition partition, long records) {
                         told.add(records);
                       }
-                    }).build(),
+                    })
+                .build(),
             this::see);
     await().until(() -> committed("one", 0) == 25);
     assertThat(told).containsExactly(10L);
@@ -166,12 +162,15 @@ class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
   void partitionErrorEndsAWaitingPoll() {
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one").dataLossPolicy(DataLossPolicy.FAIL).build());
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").dataLossPolicy(DataLossPolicy.FAIL).build());
+    await()
+        .until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
     cluster.readableEnd("one", 0, 0);
     produce("one", 0, 0, 3);
     cluster.later(300, () -> cluster.deleteBelow("one", 0, 2));
-    assertThatThrownBy(() -> consumer.poll(Duration.ofSeconds(600))).isInstanceOf(RecordsLostException.class);
+    assertThatThrownBy(() -> consumer.poll(Duration.ofSeconds(600)))
+        .isInstanceOf(RecordsLostException.class);
   }
 
   @Test
@@ -203,7 +202,12 @@ class ConsumerPositionsTest extends ConsumerFixture {
     produce("orders-eu.g.dlq", 0, 100, 2);
     Subscription consumer =
         client.subscribe(
-            ConsumerConfig.builder("g").patterns("orders-*").sessionTimeout(Duration.ofMillis(1_500)).commitInterval(Duration.ofMillis(10)).build(), this::see);
+            ConsumerConfig.builder("g")
+                .patterns("orders-*")
+                .sessionTimeout(Duration.ofMillis(1_500))
+                .commitInterval(Duration.ofMillis(10))
+                .build(),
+            this::see);
     await().until(() -> seen.size() == 2);
     cluster.createTopic("orders-us", 1);
     produce("orders-us", 0, 10, 2);
@@ -294,7 +298,8 @@ class ConsumerPositionsTest extends ConsumerFixture {
     consumer.close();
 
     produce("one", 0, 10, 1);
-    Subscription next = client.subscribe(config("one").start(OffsetSpec.atTime(first)).build(), this::see);
+    Subscription next =
+        client.subscribe(config("one").start(OffsetSpec.atTime(first)).build(), this::see);
     await().until(() -> committed("one", 0) == 11);
     assertThat(seen).isEqualTo(numbers(6, 5));
     next.close();
@@ -348,7 +353,8 @@ class ConsumerPositionsTest extends ConsumerFixture {
 
   @Test
   void newPartitionStartsAtTheBeginningAfterARejectedClaim() {
-    Subscription consumer = client.subscribe(config("one").start(OffsetSpec.latest()).build(), this::see);
+    Subscription consumer =
+        client.subscribe(config("one").start(OffsetSpec.latest()).build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);
     AtomicBoolean refused = new AtomicBoolean();
     cluster.script(

@@ -1,5 +1,9 @@
 package io.millrace.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.Consumer;
@@ -8,11 +12,6 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
-
-import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
-
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.producer.Producer;
@@ -77,10 +76,17 @@ class ConsumerProperties {
         ConsumerConfig.builder("g", topic)
             .workers(workers)
             .prefetch(Prefetch.of(prefetch).withPerPartition(cap))
-            .sessionTimeout(Duration.ofMillis(500)).commitInterval(Duration.ofMillis(3))
-            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP)
-                    .maxAttempts(1_000).backoff(Duration.ZERO, Duration.ofMillis(2)).retryBudget(1, 1_000)
-                    .circuitBreaker(CircuitBreaker.DISABLED).build()).build();
+            .sessionTimeout(Duration.ofMillis(500))
+            .commitInterval(Duration.ofMillis(3))
+            .failurePolicy(
+                FailurePolicy.builder()
+                    .finalAction(FailurePolicy.Action.DROP)
+                    .maxAttempts(1_000)
+                    .backoff(Duration.ZERO, Duration.ofMillis(2))
+                    .retryBudget(1, 1_000)
+                    .circuitBreaker(CircuitBreaker.DISABLED)
+                    .build())
+            .build();
     for (int life = 0; life <= deaths; life++) {
       boolean last = life == deaths;
       MillraceClient client = newClient();
@@ -131,10 +137,17 @@ class ConsumerProperties {
         ConsumerConfig.builder("g", topic)
             .ackMode(manual ? AckMode.MANUAL : AckMode.AT_LEAST_ONCE)
             .prefetch(prefetch)
-            .sessionTimeout(Duration.ofMillis(500)).commitInterval(Duration.ofMillis(3))
-            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP)
-                    .maxAttempts(1_000).backoff(Duration.ZERO, Duration.ofMillis(2)).retryBudget(1, 1_000)
-                    .circuitBreaker(CircuitBreaker.DISABLED).build()).build();
+            .sessionTimeout(Duration.ofMillis(500))
+            .commitInterval(Duration.ofMillis(3))
+            .failurePolicy(
+                FailurePolicy.builder()
+                    .finalAction(FailurePolicy.Action.DROP)
+                    .maxAttempts(1_000)
+                    .backoff(Duration.ZERO, Duration.ofMillis(2))
+                    .retryBudget(1, 1_000)
+                    .circuitBreaker(CircuitBreaker.DISABLED)
+                    .build())
+            .build();
     for (int life = 0; life <= deaths; life++) {
       boolean last = life == deaths;
       int until = random.nextInt(records);

@@ -1,27 +1,23 @@
 package io.millrace.client;
 
-import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.Consumer;
-import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.ConsumerRecord;
-import java.util.concurrent.CopyOnWriteArrayList;
-import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.consumer.Prefetch;
-import java.util.Properties;
-import java.util.concurrent.Semaphore;
-import io.millrace.client.serialization.Serdes;
-import io.millrace.client.consumer.Subscription;
-
 import static io.millrace.client.Records.bytes;
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
@@ -32,8 +28,11 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
@@ -70,7 +69,8 @@ class ConsumerTest extends ConsumerFixture {
     await().during(Duration.ofMillis(60)).until(() -> committed("one", 0) == first);
     consumer.poll(Duration.ZERO);
     await().until(() -> committed("one", 0) >= first + second);
-    await().until(() -> consumer.poll(Duration.ofMillis(10)).isEmpty() && committed("one", 0) == 20);
+    await()
+        .until(() -> consumer.poll(Duration.ofMillis(10)).isEmpty() && committed("one", 0) == 20);
   }
 
   @Test
@@ -154,7 +154,8 @@ class ConsumerTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.COMMIT ? new Fault.Delay(300, true) : Fault.NONE);
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
     await()
         .until(
             () -> {
@@ -172,7 +173,8 @@ class ConsumerTest extends ConsumerFixture {
   @Test
   void atMostOnceCloseUndoesTheCommitOfUndeliveredRecords() {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3");
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
     consumer.pauseKey("one", bytes("a"));
     // Any poll may return committed records, so collect them all.
     await()
@@ -193,9 +195,11 @@ class ConsumerTest extends ConsumerFixture {
   @Test
   void manualAcknowledgementsInAnyOrderAreCommittedWithGaps() {
     produce("one", 0, 0, 6);
-    Consumer<byte[], byte[]> consumer = client.consumer(config("one").ackMode(AckMode.MANUAL).build());
+    Consumer<byte[], byte[]> consumer =
+        client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(consumer.poll(Duration.ofMillis(100))) | records.size() == 6);
+    await()
+        .until(() -> records.addAll(consumer.poll(Duration.ofMillis(100))) | records.size() == 6);
     assertThat(consumer.ack(records.get(4))).isTrue();
     assertThat(consumer.ack(records.get(4))).isFalse();
     assertThat(consumer.ack(records.get(0))).isTrue();
@@ -255,8 +259,10 @@ class ConsumerTest extends ConsumerFixture {
         client.consumer(
             config("one")
                 .ackMode(AckMode.MANUAL)
-                .prefetch(Prefetch.of(10).withMaxPollRecords(2)).build());
-    await().until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
+                .prefetch(Prefetch.of(10).withMaxPollRecords(2))
+                .build());
+    await()
+        .until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
     long start = System.nanoTime();
     for (int round = 0; round < 20; round++) {
       try (Producer<byte[], byte[]> producer =
@@ -333,47 +339,78 @@ class ConsumerTest extends ConsumerFixture {
     await().until(() -> !cluster.isHeld("g", "one", 0));
   }
 
-@Test
-void keepsOneCommitInFlightAndSendsTheNewestProgressNext() {
-  produce("one", 0, 0, 3);
-  List<ConsumerRecord<String, String>> records = new CopyOnWriteArrayList<>();
-  ConsumerConfig config = config("one").ackMode(AckMode.MANUAL).commitInterval(Duration.ZERO).build();
-  Subscription subscription = client.subscribe(config, Serdes.string(), Serdes.string(), records::add);
-  await().until(() -> records.size() == 3);
-  cluster.script((broker, kind, request) -> kind == ApiKind.COMMIT ? Fault.reject(ErrorCode.NOT_READY) : Fault.NONE);
-  records.forEach(subscription::ack);
-  cluster.script((broker, kind, request) -> Fault.NONE);
-  subscription.commit(Duration.ofSeconds(10));
-  assertThat(committed("one", 0)).isEqualTo(3);
-  assertThat(subscription.stats().commits()).isEqualTo(2);
-}
+  @Test
+  void keepsOneCommitInFlightAndSendsTheNewestProgressNext() {
+    produce("one", 0, 0, 3);
+    List<ConsumerRecord<String, String>> records = new CopyOnWriteArrayList<>();
+    ConsumerConfig config =
+        config("one").ackMode(AckMode.MANUAL).commitInterval(Duration.ZERO).build();
+    Subscription subscription =
+        client.subscribe(config, Serdes.string(), Serdes.string(), records::add);
+    await().until(() -> records.size() == 3);
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.COMMIT ? Fault.reject(ErrorCode.NOT_READY) : Fault.NONE);
+    records.forEach(subscription::ack);
+    cluster.script((broker, kind, request) -> Fault.NONE);
+    subscription.commit(Duration.ofSeconds(10));
+    assertThat(committed("one", 0)).isEqualTo(3);
+    assertThat(subscription.stats().commits()).isEqualTo(2);
+  }
 
-@Test
-void partitionsShareWorkersRegardlessOfArrivalOrder() {
-  produce("t", 0, 0, 20);
-  Semaphore finish = new Semaphore(0);
-  List<Integer> started = new CopyOnWriteArrayList<>();
-  Subscription subscription = client.subscribe(config("t").workers(2).build(), record -> { started.add(record.partition()); finish.acquire(); });
-  await().until(() -> started.size() == 2);
-  produce("t", 1, 0, 5);
-  await().until(() -> subscription.stats().unacknowledged() == 25);
-  // Any worker that becomes free goes to the partition that has none.
-  await().until(() -> { finish.release(); return started.contains(1); });
-  assertThat(started.indexOf(1)).isLessThan(20);
-}
+  @Test
+  void partitionsShareWorkersRegardlessOfArrivalOrder() {
+    produce("t", 0, 0, 20);
+    Semaphore finish = new Semaphore(0);
+    List<Integer> started = new CopyOnWriteArrayList<>();
+    Subscription subscription =
+        client.subscribe(
+            config("t").workers(2).build(),
+            record -> {
+              started.add(record.partition());
+              finish.acquire();
+            });
+    await().until(() -> started.size() == 2);
+    produce("t", 1, 0, 5);
+    await().until(() -> subscription.stats().unacknowledged() == 25);
+    // Any worker that becomes free goes to the partition that has none.
+    await()
+        .until(
+            () -> {
+              finish.release();
+              return started.contains(1);
+            });
+    assertThat(started.indexOf(1)).isLessThan(20);
+  }
 
-@Test
-void readsTheConfigurationFromProperties() {
-  Properties properties = new Properties();
-  properties.putAll(Map.of("group.id", "g", "topics", "a, b", "auto.offset.reset", "latest", "ack.mode", "at-most-once", "session.timeout.ms", 2_000, "max.poll.records", 7, "failure.final.action", "drop"));
-  ConsumerConfig config = ConsumerConfig.from(properties);
-  assertThat(config.topics()).containsExactly("a", "b");
-  assertThat(config.start()).isEqualTo(OffsetSpec.latest());
-  assertThat(config.ackMode()).isEqualTo(AckMode.AT_MOST_ONCE);
-  assertThat(config.sessionTimeout()).hasSeconds(2);
-  assertThat(config.prefetch().maxPollRecords()).isEqualTo(7);
-  assertThat(config.failurePolicy().finalAction()).isEqualTo(FailurePolicy.Action.DROP);
-  properties.put("auto.offset.reset", "none");
-  assertThatThrownBy(() -> ConsumerConfig.from(properties)).hasMessageContaining("earliest or latest");
-}
+  @Test
+  void readsTheConfigurationFromProperties() {
+    Properties properties = new Properties();
+    properties.putAll(
+        Map.of(
+            "group.id",
+            "g",
+            "topics",
+            "a, b",
+            "auto.offset.reset",
+            "latest",
+            "ack.mode",
+            "at-most-once",
+            "session.timeout.ms",
+            2_000,
+            "max.poll.records",
+            7,
+            "failure.final.action",
+            "drop"));
+    ConsumerConfig config = ConsumerConfig.from(properties);
+    assertThat(config.topics()).containsExactly("a", "b");
+    assertThat(config.start()).isEqualTo(OffsetSpec.latest());
+    assertThat(config.ackMode()).isEqualTo(AckMode.AT_MOST_ONCE);
+    assertThat(config.sessionTimeout()).hasSeconds(2);
+    assertThat(config.prefetch().maxPollRecords()).isEqualTo(7);
+    assertThat(config.failurePolicy().finalAction()).isEqualTo(FailurePolicy.Action.DROP);
+    properties.put("auto.offset.reset", "none");
+    assertThatThrownBy(() -> ConsumerConfig.from(properties))
+        .hasMessageContaining("earliest or latest");
+  }
 }

@@ -1,7 +1,5 @@
 package io.millrace.tools;
 
-import io.millrace.client.consumer.Subscription;
-
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -10,11 +8,12 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.consumer.Consumer;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -69,11 +68,7 @@ class DlqIT {
   }
 
   private static Subscription consumer(String topic, RecordHandler<byte[], byte[]> handler) {
-    return client.subscribe(
-        ConsumerConfig.builder("g", topic)
-            .workers(4)
-            .failurePolicy(FailurePolicy.builder().build()).build(),
-        handler);
+    return client.subscribe(ConsumerConfig.builder("g", topic).workers(4).build(), handler);
   }
 
   private static void kill(String topic, int records) {
@@ -100,11 +95,12 @@ class DlqIT {
     assertThat(shown).contains("2 of 60 open dead letters", "\n\tat io.millrace.tools.DlqIT");
     assertThat(shown.lines().takeWhile(line -> !line.isEmpty())).hasSize(3);
     assertThat(json("dlq", "redrive", dlq, "--dry-run", "--output", "json"))
-        .extracting(o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders").getAsInt())
+        .extracting(
+            o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders.g.retry-1").getAsInt())
         .containsExactly(60, 60);
 
     assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--limit", "1").out())
-        .contains("the records are waiting in orders: group g has no members");
+        .contains("the records are waiting in orders.g.retry-1: group g has no members");
     assertThat(cluster.succeed("group", "why", "g").out())
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
@@ -177,9 +173,12 @@ class DlqIT {
     Subscription failing =
         client.subscribe(
             ConsumerConfig.builder("failing", "bills")
-                .failurePolicy(FailurePolicy.builder()
+                .failurePolicy(
+                    FailurePolicy.builder()
                         .maxAttempts(1)
-                        .retryTopics(Duration.ofSeconds(3600)).build()).build(),
+                        .retryTopics(Duration.ofSeconds(3600))
+                        .build())
+                .build(),
             record -> {
               if (record.offset() == 1) {
                 throw new PermanentFailureException("poison");
@@ -323,5 +322,21 @@ class DlqIT {
         .hasSize(50);
     assertThat(cluster.succeed("consume", "lines", "--group", "a", "--timeout", "2s").out())
         .isEmpty();
+  }
+
+  @Test
+  void consumeFailsIfADeadLetterCanNeverBeWritten() {
+    cluster.succeed("topic", "create", "large");
+    client
+        .admin()
+        .createTopic(TopicSpec.builder("large.g.dlq").maxRecordBytes(1_024).build())
+        .join();
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      producer.send(ProducerRecord.of("large", null, new byte[4_096]));
+    }
+    assertThat(
+            cluster.fail(
+                "consume", "large", "--group", "g", "--fail-rate", "100%", "--no-retry-topics"))
+        .contains("offset 0 of large-0 cannot be copied to large.g.dlq");
   }
 }

@@ -1,7 +1,5 @@
 package io.millrace.tools;
 
-import io.millrace.client.consumer.Subscription;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -11,9 +9,9 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RetryableFailureException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -141,13 +139,16 @@ class GroupCommandIT {
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     FailurePolicy policy =
-        FailurePolicy.builder().circuitBreaker(new CircuitBreaker(2, 0.8, Duration.ofSeconds(1), 1)).build();
+        FailurePolicy.builder()
+            .circuitBreaker(new CircuitBreaker(2, 0.8, Duration.ofSeconds(1), 1))
+            .build();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)));
         Subscription consumer =
             client.subscribe(
                 ConsumerConfig.builder("stuck", "stuck")
                     .start(OffsetSpec.earliest())
-                    .failurePolicy(policy).build(),
+                    .failurePolicy(policy)
+                    .build(),
                 record -> {
                   throw new RetryableFailureException("the database is gone");
                 })) {
@@ -173,5 +174,18 @@ class GroupCommandIT {
     String where =
         cluster.succeed("consume", "routed", "--format", "%p\n", "--from", "earliest").out();
     assertThat(where.strip()).isEqualTo(route.get("partition").getAsString());
+  }
+
+  @Test
+  void whyReportsAnIdleMemberAndItsMisspelledTopic() {
+    try (MillraceClient client = MillraceClient.connect("127.0.0.1:" + cluster.basePort())) {
+      client.subscribe(ConsumerConfig.builder("typo", "jbos").build(), record -> {});
+      await()
+          .atMost(Duration.ofSeconds(60))
+          .untilAsserted(
+              () ->
+                  assertThat(cluster.run("group", "why", "typo").out())
+                      .contains("idle, no partition", "topic 'jbos' does not exist"));
+    }
   }
 }

@@ -77,9 +77,8 @@ abstract class ConsumerGroupFixture {
 
   ConsumerConfig.Builder config() {
     return ConsumerConfig.builder(group, topic)
-        
-                .sessionTimeout(Duration.ofMillis(SESSION_MILLIS))
-                .commitInterval(Duration.ofMillis(20));
+        .sessionTimeout(Duration.ofMillis(SESSION_MILLIS))
+        .commitInterval(Duration.ofMillis(20));
   }
 
   void produce(int from, int count, int keys) {

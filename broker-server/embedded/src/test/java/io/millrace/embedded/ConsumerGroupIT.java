@@ -1,7 +1,5 @@
 package io.millrace.embedded;
 
-import io.millrace.client.consumer.Subscription;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -9,12 +7,12 @@ import io.millrace.client.ClientDeath;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
@@ -47,7 +45,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     ConsumerConfig config =
         config()
             .workers(4)
-            .rebalanceListener(new io.millrace.client.consumer.RebalanceListener() {
+            .rebalanceListener(
+                new io.millrace.client.consumer.RebalanceListener() {
                   @Override
                   public void onAssigned(TopicPartition partition, long offset) {
                     assignments.add("+" + partition);
@@ -62,7 +61,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
                   public void onLost(TopicPartition partition) {
                     assignments.add("!" + partition);
                   }
-                }).build();
+                })
+            .build();
     Subscription consumer =
         client.subscribe(
             config,
@@ -140,14 +140,16 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     createTopic(3);
     produce(0, 1, 1);
     // Warm up the brokers and the JVM with another group.
-    Subscription warm = client.subscribe(ConsumerConfig.builder(group + "-warm", topic).build(), this::see);
+    Subscription warm =
+        client.subscribe(ConsumerConfig.builder(group + "-warm", topic).build(), this::see);
     await().atMost(LONG).until(() -> seen.size() == 1);
     List<Long> millis = new ArrayList<>();
     for (int i = 0; i < 5; i++) {
       CountDownLatch first = new CountDownLatch(1);
       long start = System.nanoTime();
       Subscription consumer =
-          client.subscribe(ConsumerConfig.builder(group + "-" + i, topic).build(), r -> first.countDown());
+          client.subscribe(
+              ConsumerConfig.builder(group + "-" + i, topic).build(), r -> first.countDown());
       assertThat(first.await(20, TimeUnit.SECONDS)).isTrue();
       millis.add(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start));
       consumer.close();
@@ -209,9 +211,13 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
         client.subscribe(
             config()
                 .workers(4)
-                .failurePolicy(FailurePolicy.builder()
-                        .maxAttempts(2).backoff(Duration.ofMillis(5), Duration.ofMillis(10))
-                        .retryTopics(Duration.ofMillis(200), Duration.ofMillis(400)).build()).build(),
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .maxAttempts(2)
+                        .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
+                        .retryTopics(Duration.ofMillis(200), Duration.ofMillis(400))
+                        .build())
+                .build(),
             record -> {
               if (value(record).equals("v7")) {
                 throw new RetryableFailureException("poison");
@@ -239,7 +245,10 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     produce(0, 40, 4);
     Subscription consumer =
         client.subscribe(
-            config().workers(4).failurePolicy(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build()).build(),
+            config()
+                .workers(4)
+                .failurePolicy(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build())
+                .build(),
             record -> {
               if (value(record).equals("v2")) {
                 throw new PermanentFailureException("poison");

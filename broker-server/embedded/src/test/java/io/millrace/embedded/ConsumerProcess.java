@@ -1,12 +1,11 @@
 package io.millrace.embedded;
 
-import java.time.Duration;
-
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
+import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -27,9 +26,9 @@ public final class ConsumerProcess {
     client.subscribe(
         ConsumerConfig.builder(args[2], args[1])
             .ackMode(AckMode.valueOf(args[3]))
-            
-                    .sessionTimeout(Duration.ofMillis(ConsumerGroupFixture.SESSION_MILLIS))
-                    .commitInterval(Duration.ofMillis(Integer.parseInt(args[4]))).build(),
+            .sessionTimeout(Duration.ofMillis(ConsumerGroupFixture.SESSION_MILLIS))
+            .commitInterval(Duration.ofMillis(Integer.parseInt(args[4])))
+            .build(),
         record -> {
           System.out.println(new String(record.value(), UTF_8));
           System.out.flush();

@@ -1,15 +1,13 @@
 package io.millrace.embedded;
 
-import io.millrace.client.consumer.Subscription;
-
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
 import java.time.Duration;
 import java.util.Map;

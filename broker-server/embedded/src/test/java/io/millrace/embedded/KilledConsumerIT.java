@@ -1,18 +1,16 @@
 package io.millrace.embedded;
 
-import java.time.Duration;
-import io.millrace.client.consumer.Subscription;
-
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.Consumer;
+import io.millrace.client.consumer.Subscription;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;

@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import java.io.IOException;
 import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.datadir.LocalBroker;
@@ -15,6 +14,7 @@ import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RecoverGroupRequest;
+import java.io.IOException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 

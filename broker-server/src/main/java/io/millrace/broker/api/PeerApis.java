@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
@@ -9,6 +8,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.common.ErrorCode;

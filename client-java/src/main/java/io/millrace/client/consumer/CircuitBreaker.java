@@ -14,10 +14,12 @@ import java.time.Duration;
  * @param trials the number of attempts made after that; the breaker reopens if {@code failureRatio}
  *     of them fail, and closes otherwise
  */
-public record CircuitBreaker(int windowSize, double failureRatio, Duration openDuration, int trials) {
+public record CircuitBreaker(
+    int windowSize, double failureRatio, Duration openDuration, int trials) {
 
   /** Opens for 5 seconds when 80% of the last 50 attempts have failed. */
-  public static final CircuitBreaker DEFAULT = new CircuitBreaker(50, 0.8, Duration.ofSeconds(5), 3);
+  public static final CircuitBreaker DEFAULT =
+      new CircuitBreaker(50, 0.8, Duration.ofSeconds(5), 3);
 
   /** Never opens, because its failure ratio cannot be reached. */
   public static final CircuitBreaker DISABLED = new CircuitBreaker(50, 2, Duration.ofSeconds(5), 3);

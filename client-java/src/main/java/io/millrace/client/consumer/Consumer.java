@@ -1,9 +1,9 @@
 package io.millrace.client.consumer;
 
+import io.millrace.client.errors.PartitionException;
+import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.List;
-import io.millrace.common.MillraceException;
-import io.millrace.client.errors.PartitionException;
 
 /**
  * A consumer group member that the application polls. To have a handler called on worker threads

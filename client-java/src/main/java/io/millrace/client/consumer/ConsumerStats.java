@@ -16,4 +16,16 @@ package io.millrace.client.consumer;
  * @param commits successful offset commits
  * @param circuitOpened the number of times the circuit breaker has opened
  */
-public record ConsumerStats(long handled, long failed, long retriedInPlace, long toRetryTopics, long deadLetters, long dropped, long recordsLost, long staleResults, long unacknowledged, long maxUnacknowledged, long commits, long circuitOpened) {}
+public record ConsumerStats(
+    long handled,
+    long failed,
+    long retriedInPlace,
+    long toRetryTopics,
+    long deadLetters,
+    long dropped,
+    long recordsLost,
+    long staleResults,
+    long unacknowledged,
+    long maxUnacknowledged,
+    long commits,
+    long circuitOpened) {}

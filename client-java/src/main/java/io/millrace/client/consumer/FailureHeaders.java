@@ -126,12 +126,42 @@ public record FailureHeaders(
   }
 
   /** Returns a copy for the given retry topic and due time. */
-public FailureHeaders withRetry(int newStage, long newDueMillis) { return new FailureHeaders(originTopic, originPartition, originOffset, originTimestampMillis, group, newStage, attempts, kind, reason, stack, firstFailureMillis, lastFailureMillis, newDueMillis); }
+  public FailureHeaders withRetry(int newStage, long newDueMillis) {
+    return new FailureHeaders(
+        originTopic,
+        originPartition,
+        originOffset,
+        originTimestampMillis,
+        group,
+        newStage,
+        attempts,
+        kind,
+        reason,
+        stack,
+        firstFailureMillis,
+        lastFailureMillis,
+        newDueMillis);
+  }
 
-/** Returns a copy with another reason and stack trace. Either may be null. */
-public FailureHeaders withDetails(String newReason, String newStack) { return new FailureHeaders(originTopic, originPartition, originOffset, originTimestampMillis, group, stage, attempts, kind, newReason, newStack, firstFailureMillis, lastFailureMillis, dueMillis); }
+  /** Returns a copy with another reason and stack trace. Either may be null. */
+  public FailureHeaders withDetails(String newReason, String newStack) {
+    return new FailureHeaders(
+        originTopic,
+        originPartition,
+        originOffset,
+        originTimestampMillis,
+        group,
+        stage,
+        attempts,
+        kind,
+        newReason,
+        newStack,
+        firstFailureMillis,
+        lastFailureMillis,
+        dueMillis);
+  }
 
-/** Returns the given headers without any failure headers. */
+  /** Returns the given headers without any failure headers. */
   public static List<Header> without(List<Header> headers) {
     return headers.stream().filter(h -> !NAMES.contains(h.key())).toList();
   }

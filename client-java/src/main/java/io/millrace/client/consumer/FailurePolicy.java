@@ -2,8 +2,8 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
 import java.time.Duration;
-import java.util.function.Function;
 import java.util.List;
+import java.util.function.Function;
 
 /**
  * Determines what happens to a record that could not be processed or deserialized.
@@ -64,43 +64,62 @@ public final class FailurePolicy {
   private final CircuitBreaker circuitBreaker;
 
   private FailurePolicy(Builder builder) {
-classifier = builder.classifier;
-maxRetryableAttempts = builder.maxRetryableAttempts;
-maxUnknownAttempts = builder.maxUnknownAttempts;
-initialBackoff = builder.initialBackoff;
-maxBackoff = builder.maxBackoff;
-retriesPerSuccess = builder.retriesPerSuccess;
-retriesPerSecond = builder.retriesPerSecond;
-retryTopicDelays = builder.retryTopicDelays;
-finalAction = builder.finalAction;
-circuitBreaker = builder.circuitBreaker;
-}
+    classifier = builder.classifier;
+    maxRetryableAttempts = builder.maxRetryableAttempts;
+    maxUnknownAttempts = builder.maxUnknownAttempts;
+    initialBackoff = builder.initialBackoff;
+    maxBackoff = builder.maxBackoff;
+    retriesPerSuccess = builder.retriesPerSuccess;
+    retriesPerSecond = builder.retriesPerSecond;
+    retryTopicDelays = builder.retryTopicDelays;
+    finalAction = builder.finalAction;
+    circuitBreaker = builder.circuitBreaker;
+  }
 
   /** Returns a builder whose defaults retry in place and then write a dead letter. */
   public static Builder builder() {
     return new Builder();
   }
 
-  public Function<Throwable, FailureKind> classifier() { return classifier; }
+  public Function<Throwable, FailureKind> classifier() {
+    return classifier;
+  }
 
-public int maxRetryableAttempts() { return maxRetryableAttempts; }
+  public int maxRetryableAttempts() {
+    return maxRetryableAttempts;
+  }
 
-public int maxUnknownAttempts() { return maxUnknownAttempts; }
+  public int maxUnknownAttempts() {
+    return maxUnknownAttempts;
+  }
 
-public Duration initialBackoff() { return initialBackoff; }
+  public Duration initialBackoff() {
+    return initialBackoff;
+  }
 
-public Duration maxBackoff() { return maxBackoff; }
+  public Duration maxBackoff() {
+    return maxBackoff;
+  }
 
-public double retriesPerSuccess() { return retriesPerSuccess; }
+  public double retriesPerSuccess() {
+    return retriesPerSuccess;
+  }
 
-public double retriesPerSecond() { return retriesPerSecond; }
+  public double retriesPerSecond() {
+    return retriesPerSecond;
+  }
 
-public List<Duration> retryTopicDelays() { return retryTopicDelays; }
+  public List<Duration> retryTopicDelays() {
+    return retryTopicDelays;
+  }
 
-public Action finalAction() { return finalAction; }
+  public Action finalAction() {
+    return finalAction;
+  }
 
-public CircuitBreaker circuitBreaker() { return circuitBreaker; }
-
+  public CircuitBreaker circuitBreaker() {
+    return circuitBreaker;
+  }
 
   /** Builds a {@link FailurePolicy}. Invalid values throw {@link IllegalArgumentException}. */
   public static final class Builder {
@@ -121,7 +140,10 @@ public CircuitBreaker circuitBreaker() { return circuitBreaker; }
      * Sets the function that classifies exceptions. If it throws or returns null, the failure is
      * {@link FailureKind#UNKNOWN}. Default: {@link FailureKind#of}.
      */
-    public Builder classifier(Function<Throwable, FailureKind> classifier) { this.classifier = Checks.notNull("classifier", classifier); return this; }
+    public Builder classifier(Function<Throwable, FailureKind> classifier) {
+      this.classifier = Checks.notNull("classifier", classifier);
+      return this;
+    }
 
     /**
      * Sets the number of attempts in place, including the first. Default: 10 for {@link
@@ -139,7 +161,8 @@ public CircuitBreaker circuitBreaker() { return circuitBreaker; }
      * with 20% jitter. Default: 100 ms to 5 s.
      */
     public Builder backoff(Duration initial, Duration max) {
-      this.initialBackoff = Checks.between("initial backoff", initial, Duration.ZERO, Duration.ofHours(1));
+      this.initialBackoff =
+          Checks.between("initial backoff", initial, Duration.ZERO, Duration.ofHours(1));
       this.maxBackoff = Checks.between("max backoff", max, initial, Duration.ofHours(1));
       return this;
     }
@@ -174,10 +197,16 @@ public CircuitBreaker circuitBreaker() { return circuitBreaker; }
     }
 
     /** Sets the action taken after the last attempt. Default: {@link Action#DEAD_LETTER}. */
-    public Builder finalAction(Action finalAction) { this.finalAction = Checks.notNull("finalAction", finalAction); return this; }
+    public Builder finalAction(Action finalAction) {
+      this.finalAction = Checks.notNull("finalAction", finalAction);
+      return this;
+    }
 
     /** Sets the circuit breaker. Default: {@link CircuitBreaker#DEFAULT}. */
-    public Builder circuitBreaker(CircuitBreaker circuitBreaker) { this.circuitBreaker = Checks.notNull("circuitBreaker", circuitBreaker); return this; }
+    public Builder circuitBreaker(CircuitBreaker circuitBreaker) {
+      this.circuitBreaker = Checks.notNull("circuitBreaker", circuitBreaker);
+      return this;
+    }
 
     public FailurePolicy build() {
       return new FailurePolicy(this);

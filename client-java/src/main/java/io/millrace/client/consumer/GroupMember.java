@@ -1,14 +1,14 @@
 package io.millrace.client.consumer;
 
-import java.util.Collection;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.errors.CommitFailedException;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import io.millrace.common.MillraceException;
-import io.millrace.client.admin.OffsetSpec;
 import java.util.Set;
-import io.millrace.common.TopicPartition;
 
 /**
  * The operations that {@link Consumer} and {@link Subscription} have in common.

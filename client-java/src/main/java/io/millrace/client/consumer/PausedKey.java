@@ -14,4 +14,12 @@ import java.time.Duration;
  * @param reason why the key was paused
  * @param quarantined whether the key's records are sent to the dead-letter topic instead of waiting
  */
-public record PausedKey(String topic, byte[] key, int partition, long offset, int records, Duration duration, String reason, boolean quarantined) {}
+public record PausedKey(
+    String topic,
+    byte[] key,
+    int partition,
+    long offset,
+    int records,
+    Duration duration,
+    String reason,
+    boolean quarantined) {}

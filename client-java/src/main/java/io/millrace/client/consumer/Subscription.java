@@ -1,7 +1,7 @@
 package io.millrace.client.consumer;
 
-import java.time.Duration;
 import io.millrace.common.MillraceException;
+import java.time.Duration;
 
 /**
  * A consumer group member that calls a {@link RecordHandler} on its own worker threads.

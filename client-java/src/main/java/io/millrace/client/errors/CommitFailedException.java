@@ -1,9 +1,9 @@
 package io.millrace.client.errors;
 
-import java.util.Collection;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
+import java.util.Collection;
 
 /**
  * A group member lost partitions before their processed records were known to be committed. The
@@ -14,6 +14,10 @@ public final class CommitFailedException extends RequestFailedException {
   private static final long serialVersionUID = 1L;
 
   public CommitFailedException(Collection<TopicPartition> lost) {
-    super(ErrorCode.CLAIM_FENCED, "Lost " + lost + " before the commit completed; processed records may be redelivered", Outcome.UNKNOWN, null);
+    super(
+        ErrorCode.CLAIM_FENCED,
+        "Lost " + lost + " before the commit completed; processed records may be redelivered",
+        Outcome.UNKNOWN,
+        null);
   }
 }

@@ -23,9 +23,8 @@ import picocli.CommandLine.Option;
     name = "redrive",
     description = {
       "Send dead letters back for processing, oldest first and in order for each key.",
-      "Records go to the group's first retry topic if it exists. Otherwise they go to the"
-          + " original topic, where every group receives them again. The command stops if too"
-          + " many fail again."
+      "Records go to the group's first retry topic, which is created if needed, so other groups do"
+          + " not receive them again. The command stops if too many fail again."
     })
 final class DlqRedriveCommand implements Callable<Integer> {
   private static final long MIN_RETURNED = 5;

@@ -4,11 +4,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.dispatch.FailurePublisher;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
@@ -31,8 +33,8 @@ import java.util.TreeSet;
  * Sends dead letters back for processing.
  *
  * <p>A record goes to its group's first retry topic, which no other group reads, or to the original
- * topic if there is no retry topic. Records are sent one at a time to preserve their order, and are
- * marked after they are acknowledged. After a crash, the next run may resend a few.
+ * topic if its headers name no group. Records are sent one at a time to preserve their order, and
+ * are marked after they are acknowledged. After a crash, the next run may resend a few.
  *
  * <p>Each record carries the ID of this run. The run counts that ID in the dead-letter topic and
  * the later retry topics, and stops if too many records fail again. Not thread-safe.
@@ -48,10 +50,11 @@ final class Redrive {
 
   /**
    * The settings of a run.
- * @param ratePerSecond records per second, or 0 for no limit
- * @param stopRatio the fraction of sent records that must fail again to stop the run
- * @param minReturned the minimum number of such records
- */
+   *
+   * @param ratePerSecond records per second, or 0 for no limit
+   * @param stopRatio the fraction of sent records that must fail again to stop the run
+   * @param minReturned the minimum number of such records
+   */
   record Plan(
       DeadLetterOptions.Selection selection,
       double ratePerSecond,
@@ -107,6 +110,7 @@ final class Redrive {
               marker.checkCanMark(letter);
               throttler.await();
               ProducerRecord<byte[], byte[]> copy = copy(letter);
+              createIfMissingRetryTopic(copy.topic());
               Calls.await(producer.send(copy), timeout);
               targets.add(copy.topic());
               FailureHeaders headers = FailureHeaders.of(letter);
@@ -124,7 +128,7 @@ final class Redrive {
               countReturned(0);
               if (progress.due()) {
                 progress.show(
-                    Formats.count(sent, "letter") + " sent, " + returned + " failed again");
+                    Formats.count(sent, "record") + " sent, " + returned + " failed again");
               }
               return !tooManyReturned();
             });
@@ -145,8 +149,15 @@ final class Redrive {
     FailureHeaders headers = FailureHeaders.of(letter);
     String origin = origin(letter, headers);
     String group = headers == null ? null : headers.group();
-    String retry = group == null ? null : ConsumerConfig.retryTopic(origin, group, 1);
-    return retry != null && topics.contains(retry) ? retry : origin;
+    return group == null ? origin : ConsumerConfig.retryTopic(origin, group, 1);
+  }
+
+  /** Members always subscribe to their retry topics, even if their failure policy uses none. */
+  private void createIfMissingRetryTopic(String topic) throws InterruptedException {
+    if (topic.endsWith(".retry-1") && topics.add(topic)) {
+      TopicDescription model = Calls.await(client.admin().describeTopic(letters.topic()), timeout);
+      Calls.await(client.admin().createTopic(FailurePublisher.specLike(model, topic)), timeout);
+    }
   }
 
   private String origin(ConsumerRecord<byte[], byte[]> letter, FailureHeaders headers) {
@@ -174,7 +185,6 @@ final class Redrive {
         ProducerRecord.of(target, letter.key(), letter.value()).withHeaders(headers);
     return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());
   }
-
 
   /** Starts watching the topics in which a redriven record would appear if it failed again. */
   private void watchFromNow() throws InterruptedException {

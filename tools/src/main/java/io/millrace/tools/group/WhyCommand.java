@@ -62,11 +62,33 @@ final class WhyCommand implements Callable<Integer> {
             each.hasError() ? null : each.getLagRecords(),
             String.join("; ", reasons(client, description, each)));
       }
+      members(description).forEach(member -> addMemberRow(rows, member));
       context.output().rows(rows);
       printDeadLetters(client, description.partitions());
       GroupCommand.failIfIncomplete(description);
     }
     return ExitCodes.OK;
+  }
+
+  private static List<GroupMemberInfo> members(GroupDetails group) {
+    return group.membership() == null ? List.of() : group.membership().getMembersList();
+  }
+
+  /** Adds a row without a partition if the member is idle or reports a problem of its own. */
+  private static void addMemberRow(Rows rows, GroupMemberInfo member) {
+    List<String> reasons = new ArrayList<>();
+    if (member.getAssignedCount() == 0 && member.getPendingCount() == 0) {
+      reasons.add("idle, no partition is available for it");
+    }
+    for (MemberNote note : member.getNotesList()) {
+      if (note.getTopicId().isEmpty()) {
+        reasons.add(withDuration(note));
+      }
+    }
+    if (!reasons.isEmpty()) {
+      rows.add(
+          null, null, null, "member " + member.getMember() + ": " + String.join("; ", reasons));
+    }
   }
 
   /** Dead letters count as processed, so the lag does not include them. */
@@ -104,8 +126,7 @@ final class WhyCommand implements Callable<Integer> {
       reasons.add("up to date");
       return reasons;
     }
-    List<GroupMemberInfo> members =
-        description.membership() == null ? List.of() : description.membership().getMembersList();
+    List<GroupMemberInfo> members = members(description);
     addOwner(each, members, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
@@ -156,11 +177,7 @@ final class WhyCommand implements Callable<Integer> {
       OffsetFetchResult each, List<GroupMemberInfo> members, List<String> reasons) {
     for (GroupMemberInfo member : members) {
       for (MemberNote note : member.getNotesList()) {
-        if (note.getTopicId().isEmpty()) {
-          if (member.getMember().equals(each.getHolder())) {
-            reasons.add(withDuration(note));
-          }
-        } else if (note.getTopicId().equals(each.getTopicId())
+        if (note.getTopicId().equals(each.getTopicId())
             && note.getPartition() == each.getPartition()) {
           reasons.add(location(note) + withDuration(note));
         }

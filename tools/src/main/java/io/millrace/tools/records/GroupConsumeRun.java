@@ -1,15 +1,14 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.consumer.Subscription;
-
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import java.io.IOException;
@@ -23,28 +22,24 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * A member of a group that writes what it handles.
- *
- * <p>Threads: {@link #run} on one thread; the handler on the consumer's workers, which write one
- * after the other; {@link #stop} from any.
+ * Runs {@code consume --group}: a subscription whose handler prints each record. {@link #stop} may
+ * be called from any thread.
  */
 final class GroupConsumeRun {
-  private static final long LOOK_MILLIS = 200;
+  private static final long CHECK_MILLIS = 200;
+  private static final long HEALTH_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
+  private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
 
-  /** So long without a record before anybody is told why. */
-  private static final long QUIET_NANOS = TimeUnit.SECONDS.toNanos(5);
-
-  private static final long TROUBLE_NANOS = TimeUnit.SECONDS.toNanos(10);
-  private static final long CLOSE_MILLIS = 10_000;
+  /** The minimum wait for a first partition. It outlasts the session of a crashed predecessor. */
+  private static final long ASSIGNMENT_WAIT_NANOS = TimeUnit.SECONDS.toNanos(15);
 
   /**
-   * What every call of the handler does, and when to end.
+   * The simulated work and the conditions that end the run.
    *
-   * @param workNanos it takes so long
-   * @param failShare so many of the calls fail, 0 to 1
-   * @param maxRecords 0: no limit
-   * @param idle longest time in which no record is done with and none is being handled; zero: no
-   *     limit
+   * @param workNanos the processing time of each record
+   * @param failShare the fraction of attempts that fail, from 0 to 1
+   * @param maxRecords the number of records to print, or 0 for no limit
+   * @param idle the maximum time without progress, or zero for no limit
    */
   record Behaviour(long workNanos, double failShare, long maxRecords, Duration idle) {}
 
@@ -58,63 +53,82 @@ final class GroupConsumeRun {
   private final CountDownLatch stop = new CountDownLatch(1);
   private final AtomicInteger handling = new AtomicInteger();
   private final long startNanos = System.nanoTime();
+  private volatile Throwable failure;
 
   GroupConsumeRun(
       MillraceClient client,
-      ConsumerConfig config,
+      ConsumerConfig.Builder config,
       RecordFormat format,
       PrintStream out,
       Behaviour behaviour) {
     this.client = client;
-    this.config = config;
+    this.config = config.errorListener(this::onError).build();
     this.format = format;
     this.out = out;
     this.behaviour = behaviour;
   }
 
-  /** Returns what the consumer has done. */
+  /** Consumes until a limit is reached or the run is stopped. Throws if it could not consume. */
   ConsumerStats run(Progress progress) throws InterruptedException {
-    Subscription consumer = client.subscribe(config, this::handle);
+    Subscription subscription = client.subscribe(config, this::handle);
     try {
-      long saidNanos = startNanos;
-      String said = "";
-      ConsumerStats shown = null;
-      long done = 0;
-      long doneNanos = startNanos;
-      while (!stop.await(LOOK_MILLIS, TimeUnit.MILLISECONDS)) {
-        long now = System.nanoTime();
-        ConsumerStats stats = consumer.stats();
-        if (done(stats) != done) {
-          done = done(stats);
-          doneNanos = now;
-        }
-        long quiet = handling.get() > 0 ? 0 : now - doneNanos;
-        if (!behaviour.idle().isZero() && quiet >= behaviour.idle().toNanos()) {
-          break;
-        }
-        if (quiet >= QUIET_NANOS && now - saidNanos >= TROUBLE_NANOS) {
-          saidNanos = now;
-          String health = consumer.health();
-          if (!health.equals(said)) {
-            said = health;
-            progress.step(health);
-          }
-        }
-        if (progress.due() && !stats.equals(shown)) {
-          shown = stats;
-          progress.show(summary(stats));
-        }
-      }
-      progress.clear();
+      monitor(subscription, progress);
     } finally {
-      // What nobody acknowledges is not worth waiting for.
-      consumer.close(Duration.ofMillis(config.ackMode() == AckMode.MANUAL ? 0 : CLOSE_MILLIS));
+      progress.clear();
+      // With --ack none, the records in flight never finish.
+      subscription.close(config.ackMode() == AckMode.MANUAL ? Duration.ZERO : CLOSE_TIMEOUT);
     }
-    return consumer.stats();
+    subscription.awaitTermination();
+    if (failure != null) {
+      throw new CommandException("cannot consume: %s", failure.getMessage());
+    }
+    return subscription.stats();
   }
 
-  /** Records that the group need not think of any more here, whatever became of them. */
-  private static long done(ConsumerStats stats) {
+  private void onError(Throwable error) {
+    failure = error;
+    stop();
+  }
+
+  private void monitor(Subscription subscription, Progress progress) throws InterruptedException {
+    long activeNanos = startNanos;
+    long healthNanos = startNanos;
+    long finished = 0;
+    boolean assigned = false;
+    String shownHealth = "";
+    ConsumerStats shownStats = null;
+    while (!stop.await(CHECK_MILLIS, TimeUnit.MILLISECONDS)) {
+      long now = System.nanoTime();
+      ConsumerStats stats = subscription.stats();
+      if (finished(stats) != finished || (!assigned && !subscription.assignment().isEmpty())) {
+        assigned = true;
+        finished = finished(stats);
+        activeNanos = now;
+      }
+      long idleNanos = handling.get() > 0 ? 0 : now - activeNanos;
+      boolean timedOut = !behaviour.idle().isZero() && idleNanos >= behaviour.idle().toNanos();
+      if (timedOut && assigned) {
+        return;
+      }
+      if (timedOut && idleNanos >= ASSIGNMENT_WAIT_NANOS) {
+        throw new CommandException("no partition was assigned: %s", subscription.health());
+      }
+      if (Math.min(idleNanos, now - healthNanos) >= HEALTH_INTERVAL_NANOS) {
+        healthNanos = now;
+        String health = subscription.health();
+        if (!health.equals(shownHealth)) {
+          shownHealth = health;
+          progress.step(health);
+        }
+      }
+      if (progress.due() && !stats.equals(shownStats)) {
+        shownStats = stats;
+        progress.show(summary(stats));
+      }
+    }
+  }
+
+  private static long finished(ConsumerStats stats) {
     return stats.handled() + stats.toRetryTopics() + stats.deadLetters() + stats.dropped();
   }
 
@@ -125,17 +139,17 @@ final class GroupConsumeRun {
             .append(" handled, ")
             .append(Formats.count(Math.round(stats.handled() / seconds)))
             .append(" records/s");
-    add(text, stats.failed(), "failed calls");
+    add(text, stats.failed(), "failed attempts");
     add(text, stats.toRetryTopics(), "to retry topics");
     add(text, stats.deadLetters(), "dead letters");
-    add(text, stats.recordsLost(), "lost by retention");
-    add(text, stats.staleResults(), "handled though the partition had gone");
-    return text.append(", ").append(stats.unacknowledged()).append(" in hand").toString();
+    add(text, stats.recordsLost(), "deleted by retention");
+    add(text, stats.staleResults(), "handled after the partition was lost");
+    return text.append(", ").append(stats.unacknowledged()).append(" unacknowledged").toString();
   }
 
-  private static void add(StringBuilder text, long count, String what) {
+  private static void add(StringBuilder text, long count, String label) {
     if (count > 0) {
-      text.append(", ").append(Formats.count(count)).append(' ').append(what);
+      text.append(", ").append(Formats.count(count)).append(' ').append(label);
     }
   }
 
@@ -163,7 +177,7 @@ final class GroupConsumeRun {
     synchronized (out) {
       format.write(record, out);
       if (out.checkError()) {
-        // The reader of a pipe has seen enough, as head(1) does, or the disk is full.
+        // The pipe was closed, for example by head(1), or the disk is full.
         stop.countDown();
         throw new PostponedException("the output cannot be written");
       }

@@ -4,7 +4,6 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
@@ -134,7 +133,7 @@ final class GroupOptions {
     requireAtLeastOne("--workers", workers);
     requireAtLeastOne("--prefetch", prefetch);
     failShare();
-    config(topic, start);
+    config(topic, start).build();
   }
 
   private static void requireAtLeastOne(String option, Integer value) {
@@ -143,19 +142,21 @@ final class GroupOptions {
     }
   }
 
-  ConsumerConfig config(String topic, StartPoint start) {
+  ConsumerConfig.Builder config(String topic, StartPoint start) {
     AckMode mode =
         ack == Ack.before
             ? AckMode.AT_MOST_ONCE
             : ack == Ack.none ? AckMode.MANUAL : AckMode.AT_LEAST_ONCE;
     FailurePolicy.Builder policy = FailurePolicy.builder().maxAttempts(3);
-if (!noRetryTopics) { policy.retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10)); }
-return ConsumerConfig.builder(group, topic)
+    if (!noRetryTopics) {
+      policy.retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10));
+    }
+    return ConsumerConfig.builder(group, topic)
         .ackMode(mode)
         .workers(workers == null ? 1 : workers)
         .prefetch(prefetch == null ? Prefetch.DEFAULT_RECORDS : prefetch)
         .failurePolicy(policy.build())
-        .start(start(start)).build();
+        .start(start(start));
   }
 
   private static OffsetSpec start(StartPoint start) {

@@ -1,29 +1,29 @@
 package io.millrace.client.internal.dispatch;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.internal.util.Checks;
-import io.millrace.client.internal.ClientContext;
-import java.util.Collection;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
-import io.millrace.client.internal.group.Dispatcher;
-import io.millrace.common.ErrorCode;
-import java.util.concurrent.ExecutionException;
 import io.millrace.client.consumer.GroupMember;
+import io.millrace.client.consumer.Ordering;
+import io.millrace.client.consumer.PausedKey;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.group.Dispatcher;
 import io.millrace.client.internal.group.GroupSession;
+import io.millrace.client.internal.group.MemberNotes;
+import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.serialization.Serde;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import io.millrace.client.internal.group.MemberNotes;
-import io.millrace.common.MillraceException;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.consumer.Ordering;
-import io.millrace.client.consumer.PausedKey;
-import io.millrace.client.serialization.Serde;
-import io.millrace.client.internal.group.SessionLock;
 import java.util.Set;
-import io.millrace.common.TopicPartition;
+import java.util.concurrent.ExecutionException;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
 public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
@@ -38,7 +38,12 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   private final Serde<K> keySerde;
   private final Serde<V> valueSerde;
 
-  AbstractGroupMember(ClientContext context, ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, FailurePublisher publisher) {
+  AbstractGroupMember(
+      ClientContext context,
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      FailurePublisher publisher) {
     this.context = context;
     this.config = Checks.notNull("config", config);
     this.keySerde = Checks.notNull("keySerde", keySerde);
@@ -104,14 +109,19 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   }
 
   @Override
-  public final Map<TopicPartition, Long> seek(Collection<TopicPartition> partitions, OffsetSpec target) {
+  public final Map<TopicPartition, Long> seek(
+      Collection<TopicPartition> partitions, OffsetSpec target) {
     Checks.notNull("target", target);
     lock.run(() -> session.checkAssigned(partitions));
     Map<TopicPartition, OffsetSpec> specs = new HashMap<>();
     partitions.forEach(partition -> specs.put(partition, target));
     Map<TopicPartition, Long> offsets = new HashMap<>();
     try {
-      context.offsets().lookUp(specs, context.config().requestTimeoutMillis()).get().forEach((partition, found) -> offsets.put(partition, found.offset()));
+      context
+          .offsets()
+          .lookUp(specs, context.config().requestTimeoutMillis())
+          .get()
+          .forEach((partition, found) -> offsets.put(partition, found.offset()));
     } catch (ExecutionException e) {
       throw e.getCause() instanceof MillraceException error ? error : new IllegalStateException(e);
     } catch (InterruptedException e) {
@@ -128,19 +138,21 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     if (config.ordering() != Ordering.KEY) {
       throw new IllegalStateException("pauseKey requires Ordering.KEY, not " + config.ordering());
     }
-    lock.run(() -> {
-      session.checkOpen();
-      scheduler.pausedKeys.pause(topic, key);
-    });
+    lock.run(
+        () -> {
+          session.checkOpen();
+          scheduler.pausedKeys.pause(topic, key);
+        });
   }
 
   @Override
   public final boolean resumeKey(String topic, byte[] key) {
-    return lock.get(() -> {
-      session.checkOpen();
-      signalWork();
-      return scheduler.pausedKeys.resume(topic, key);
-    });
+    return lock.get(
+        () -> {
+          session.checkOpen();
+          signalWork();
+          return scheduler.pausedKeys.resume(topic, key);
+        });
   }
 
   @Override
@@ -166,6 +178,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
   @Override
   public final ConsumerStats stats() {
-    return lock.get(() -> session.counters().snapshot(session.fetcher(), scheduler.circuit.openCount()));
+    return lock.get(
+        () -> session.counters().snapshot(session.fetcher(), scheduler.circuit.openCount()));
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.client.internal.dispatch;
 import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.internal.util.Ticks;
 import java.util.BitSet;
-import java.util.concurrent.TimeUnit;
 
 /**
  * The state machine of a {@link CircuitBreaker}.

@@ -1,26 +1,25 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.internal.ClientContext;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import io.millrace.client.consumer.ConsumerRecord;
-import java.time.Duration;
-import io.millrace.common.ErrorCode;
-import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.client.internal.util.Futures;
-import java.util.Map;
-import io.millrace.common.MillraceException;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
-import java.util.function.Supplier;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.client.admin.TopicSpec;
-
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * Writes copies of failed records to retry and dead-letter topics. A missing topic is created with
@@ -42,30 +41,40 @@ public final class FailurePublisher {
   private Producer<byte[], byte[]> producer;
   private boolean closed;
 
-  public FailurePublisher(ClientContext context, Admin admin, Supplier<Producer<byte[], byte[]>> producerFactory) {
+  public FailurePublisher(
+      ClientContext context, Admin admin, Supplier<Producer<byte[], byte[]>> producerFactory) {
     this.context = context;
     this.admin = admin;
     this.producerFactory = producerFactory;
   }
 
   /** Sends a copy, then passes the error to the callback, or null if the copy was acknowledged. */
-  void send(String topic, PendingRecord source, FailureHeaders headers, Consumer<Throwable> callback) {
+  void send(
+      String topic, PendingRecord source, FailureHeaders headers, Consumer<Throwable> callback) {
     String originTopic = source.partition().originTopic();
     // Starting from a completed future turns an invalid topic name into an ordinary failure.
     CompletableFuture.completedFuture(topic)
         .thenCompose(name -> topics.computeIfAbsent(name, key -> ensureExists(name, originTopic)))
         .thenCompose(exists -> send(topic, source.record(), headers))
-        .exceptionallyCompose(error -> hasCode(error, ErrorCode.RECORD_TOO_LARGE) ? send(topic, source.record(), headers.withDetails(null, null)) : CompletableFuture.failedFuture(error))
-        .whenComplete((metadata, error) -> {
-          if (error != null) {
-            topics.remove(topic); // It may have been deleted, or never created.
-          }
-          context.errors().run(() -> callback.accept(Futures.unwrap(error)));
-        });
+        .exceptionallyCompose(
+            error ->
+                hasCode(error, ErrorCode.RECORD_TOO_LARGE)
+                    ? send(topic, source.record(), headers.withDetails(null, null))
+                    : CompletableFuture.failedFuture(error))
+        .whenComplete(
+            (metadata, error) -> {
+              if (error != null) {
+                topics.remove(topic); // It may have been deleted, or never created.
+              }
+              context.errors().run(() -> callback.accept(Futures.unwrap(error)));
+            });
   }
 
-  private CompletableFuture<RecordMetadata> send(String topic, ConsumerRecord<byte[], byte[]> record, FailureHeaders headers) {
-    ProducerRecord<byte[], byte[]> copy = ProducerRecord.of(topic, record.key(), record.value()).withHeaders(headers.addTo(record.headers()));
+  private CompletableFuture<RecordMetadata> send(
+      String topic, ConsumerRecord<byte[], byte[]> record, FailureHeaders headers) {
+    ProducerRecord<byte[], byte[]> copy =
+        ProducerRecord.of(topic, record.key(), record.value())
+            .withHeaders(headers.addTo(record.headers()));
     long timestamp = record.timestampMillis();
     return producer().send(timestamp < 0 ? copy : copy.withTimestamp(timestamp));
   }
@@ -81,27 +90,40 @@ public final class FailurePublisher {
   }
 
   private CompletableFuture<TopicDescription> ensureExists(String topic, String originTopic) {
-    return admin.describeTopic(topic).exceptionallyCompose(error -> hasCode(error, ErrorCode.UNKNOWN_TOPIC) ? create(topic, originTopic) : CompletableFuture.failedFuture(error));
+    return admin
+        .describeTopic(topic)
+        .exceptionallyCompose(
+            error ->
+                hasCode(error, ErrorCode.UNKNOWN_TOPIC)
+                    ? create(topic, originTopic)
+                    : CompletableFuture.failedFuture(error));
   }
 
   private CompletableFuture<TopicDescription> create(String topic, String originTopic) {
-    return admin.describeTopic(originTopic).thenCompose(origin -> admin.createTopic(specLike(origin, topic)))
+    return admin
+        .describeTopic(originTopic)
+        .thenCompose(origin -> admin.createTopic(specLike(origin, topic)))
         // Another member may be creating the same topic.
-        .exceptionallyCompose(error -> hasCode(error, ErrorCode.TOPIC_EXISTS) || hasCode(error, ErrorCode.IN_PROGRESS) ? CompletableFuture.completedFuture(null) : CompletableFuture.failedFuture(error));
+        .exceptionallyCompose(
+            error ->
+                hasCode(error, ErrorCode.TOPIC_EXISTS) || hasCode(error, ErrorCode.IN_PROGRESS)
+                    ? CompletableFuture.completedFuture(null)
+                    : CompletableFuture.failedFuture(error));
   }
 
-    private static TopicSpec specLike(TopicDescription origin, String topic) {
+  /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
+  public static TopicSpec specLike(TopicDescription origin, String topic) {
     TopicSpec.Builder spec =
         TopicSpec.builder(topic)
             .partitions(origin.partitions().size())
             .replicas(origin.replicas())
             .fsync(origin.fsync())
-            .maxRecordBytes(Math.min(MAX_RECORD_BYTES, origin.maxRecordBytes() + HEADER_ALLOWANCE_BYTES));
+            .maxRecordBytes(
+                Math.min(MAX_RECORD_BYTES, origin.maxRecordBytes() + HEADER_ALLOWANCE_BYTES));
     return origin.fsync() == FsyncPolicy.INTERVAL
         ? spec.fsyncInterval(origin.fsyncInterval()).build()
         : spec.build();
   }
-
 
   private static boolean hasCode(Throwable error, ErrorCode code) {
     return Futures.unwrap(error) instanceof MillraceException e && e.code() == code;

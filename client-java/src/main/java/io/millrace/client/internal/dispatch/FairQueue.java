@@ -3,17 +3,17 @@ package io.millrace.client.internal.dispatch;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.TreeSet;
 import java.util.WeakHashMap;
+import java.util.concurrent.TimeUnit;
 
 /**
  * A queue that shares workers between partitions. Each partition has its own FIFO queue. The next
  * element comes from the partition that occupies the fewest workers and, among those, has used the
  * least worker time. Fast records therefore do not wait for another partition's slow backlog.
  *
- * <p>Time accounting follows start-time fair queueing (Goyal, Vin and Cheng, 1996): an idle partition
- * resumes at the current virtual time, so it cannot save up a burst. Not thread-safe.
+ * <p>Time accounting follows start-time fair queueing (Goyal, Vin and Cheng, 1996): an idle
+ * partition resumes at the current virtual time, so it cannot save up a burst. Not thread-safe.
  */
 final class FairQueue<E> {
 
@@ -30,7 +30,11 @@ final class FairQueue<E> {
   /** Weak keys discard the accounts of partitions that are no longer assigned. */
   private final Map<Object, Flow> flows = new WeakHashMap<>();
 
-  private final TreeSet<Flow> backlogged = new TreeSet<>(Comparator.<Flow>comparingInt(flow -> flow.workers).thenComparingLong(flow -> flow.usedNanos).thenComparingLong(flow -> flow.sequence));
+  private final TreeSet<Flow> backlogged =
+      new TreeSet<>(
+          Comparator.<Flow>comparingInt(flow -> flow.workers)
+              .thenComparingLong(flow -> flow.usedNanos)
+              .thenComparingLong(flow -> flow.sequence));
   private long virtualNanos;
   private long nextSequence;
 

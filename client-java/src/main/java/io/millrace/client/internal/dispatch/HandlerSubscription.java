@@ -1,40 +1,41 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
-import java.util.ArrayList;
-import io.millrace.client.internal.group.AssignedPartition;
-import java.util.concurrent.atomic.AtomicBoolean;
-import io.millrace.client.internal.util.Checks;
-import io.millrace.client.internal.ClientContext;
-import java.util.concurrent.locks.Condition;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import java.util.concurrent.CountDownLatch;
-import io.millrace.client.internal.util.Deadline;
-import java.time.Duration;
-import java.util.LinkedHashMap;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
+import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
-import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.serialization.Serde;
-import io.millrace.client.consumer.Subscription;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.serialization.Serde;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-
-import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.Condition;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Implements {@link Subscription} with one thread that queues fetched records and a fixed number of
  * workers that call the handler.
  *
- * <p>State is guarded by the session lock. Serdes, the handler and the failure classifier run without
- * it. Their exceptions go to the failure policy, and anything else that a thread throws is fatal.
+ * <p>State is guarded by the session lock. Serdes, the handler and the failure classifier run
+ * without it. Their exceptions go to the failure policy, and anything else that a thread throws is
+ * fatal.
  */
-public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V> implements Subscription {
+public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
+    implements Subscription {
 
   private static final Logger LOG = LoggerFactory.getLogger(HandlerSubscription.class);
 
@@ -56,7 +57,13 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V> i
   private int idleWorkers;
   private boolean leftOnTimeout;
 
-  public HandlerSubscription(ClientContext context, ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, FailurePublisher publisher, RecordHandler<K, V> handler) {
+  public HandlerSubscription(
+      ClientContext context,
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      FailurePublisher publisher,
+      RecordHandler<K, V> handler) {
     super(context, config, keySerde, valueSerde, publisher);
     this.handler = handler;
     threads.add(newThread("intake", this::runIntake));
@@ -162,10 +169,11 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V> i
   /** Processes a task and returns the next one, so that a busy worker locks once per record. */
   private Task process(Task task) {
     Failure failure = callHandler(task);
-    return lock.get(() -> {
-      finish(task, failure);
-      return startNext();
-    });
+    return lock.get(
+        () -> {
+          finish(task, failure);
+          return startNext();
+        });
   }
 
   private Failure callHandler(Task task) {

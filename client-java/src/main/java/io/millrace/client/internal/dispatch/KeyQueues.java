@@ -1,7 +1,5 @@
 package io.millrace.client.internal.dispatch;
 
-import java.util.function.Function;
-
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -11,6 +9,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.PriorityQueue;
+import java.util.function.Function;
 import java.util.function.Predicate;
 
 /**
@@ -47,16 +46,12 @@ final class KeyQueues<T> {
     private long dueNanos;
     private long sequence;
 
-/** The partition in whose line this queue last stood. */
-private Object partition;
+    /** The partition in whose line this queue last stood. */
+    private Object partition;
 
     private KeyQueue(OrderingKey key) {
       this.key = key;
     }
-
-    
-
-    
 
     T first() {
       return items.peekFirst();
@@ -65,19 +60,24 @@ private Object partition;
 
   private final Map<OrderingKey, KeyQueue<T>> queues = new HashMap<>();
   private final FairQueue<KeyQueue<T>> ready;
-private final Function<T, ?> partitionOf;
+  private final Function<T, ?> partitionOf;
   private final PriorityQueue<KeyQueue<T>> waiting =
       new PriorityQueue<>(
           Comparator.<KeyQueue<T>>comparingLong(l -> l.dueNanos)
               .thenComparingLong(l -> l.sequence));
   private long nextSequence;
-  
-KeyQueues(FairQueue<KeyQueue<T>> ready, Function<T, ?> partitionOf) { this.ready = ready; this.partitionOf = partitionOf; }
+
+  KeyQueues(FairQueue<KeyQueue<T>> ready, Function<T, ?> partitionOf) {
+    this.ready = ready;
+    this.partitionOf = partitionOf;
+  }
 
   void add(OrderingKey key, T item) {
-KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new);
-queue.items.addLast(item);
-if (queue.items.size() == 1 && !queue.paused) { makeReady(queue); }
+    KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new);
+    queue.items.addLast(item);
+    if (queue.items.size() == 1 && !queue.paused) {
+      makeReady(queue);
+    }
   }
 
   /** Inserts older items, in their order, at the front of a queue that is not running. */
@@ -86,8 +86,12 @@ if (queue.items.size() == 1 && !queue.paused) { makeReady(queue); }
       throw new IllegalStateException("the key queue is running");
     }
     KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new);
-for (int i = items.size() - 1; i >= 0; i--) { queue.items.addFirst(items.get(i)); }
-if (queue.items.size() == items.size() && !queue.paused) { makeReady(queue); }
+    for (int i = items.size() - 1; i >= 0; i--) {
+      queue.items.addFirst(items.get(i));
+    }
+    if (queue.items.size() == items.size() && !queue.paused) {
+      makeReady(queue);
+    }
   }
 
   /** Starts a key's queue even if it is waiting or paused. */
@@ -151,7 +155,9 @@ if (queue.items.size() == items.size() && !queue.paused) { makeReady(queue); }
   }
 
   private void makeReady(KeyQueue<T> queue) {
-    queue.state = State.READY; queue.partition = partitionOf.apply(queue.first()); ready.addLast(queue.partition, queue);
+    queue.state = State.READY;
+    queue.partition = partitionOf.apply(queue.first());
+    ready.addLast(queue.partition, queue);
   }
 
   private boolean retireOrPause(KeyQueue<T> queue) {
@@ -176,7 +182,9 @@ if (queue.items.size() == items.size() && !queue.paused) { makeReady(queue); }
   }
 
   /** Pauses a key. A running item is allowed to finish. */
-  void pause(OrderingKey key) { KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new); queue.paused = true;
+  void pause(OrderingKey key) {
+    KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new);
+    queue.paused = true;
     if (queue.state == State.READY) {
       ready.remove(queue.partition, queue);
       queue.state = State.PAUSED;
@@ -215,7 +223,12 @@ if (queue.items.size() == items.size() && !queue.paused) { makeReady(queue); }
   }
 
   /** Returns the heads of all ready and waiting queues. */
-  List<T> heads() { return queues.values().stream().filter(queue -> queue.state == State.READY || queue.state == State.WAITING).map(KeyQueue::first).toList(); }
+  List<T> heads() {
+    return queues.values().stream()
+        .filter(queue -> queue.state == State.READY || queue.state == State.WAITING)
+        .map(KeyQueue::first)
+        .toList();
+  }
 
   /** Returns the key's items in order, including a running one. */
   List<T> items(OrderingKey key) {
@@ -267,5 +280,4 @@ if (queue.items.size() == items.size() && !queue.paused) { makeReady(queue); }
   boolean hasReady() {
     return !ready.isEmpty();
   }
-
-  }
+}

@@ -1,15 +1,15 @@
 package io.millrace.client.internal.dispatch;
 
-import java.util.Arrays;
+import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.internal.group.AssignedPartition;
+import io.millrace.client.internal.group.MemberNotes;
+import io.millrace.client.internal.util.Ticks;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import io.millrace.client.internal.group.MemberNotes;
-import io.millrace.client.consumer.PausedKey;
 import java.util.function.Predicate;
-import io.millrace.client.internal.util.Ticks;
 
 /**
  * Tracks paused and quarantined keys.
@@ -27,7 +27,14 @@ final class PausedKeys {
   /**
    * @param source the partition of the failed record, or null if the application paused the key
    */
-  private record Pause(String topic, byte[] key, AssignedPartition source, long offset, long sinceNanos, String reason, boolean quarantine) {}
+  private record Pause(
+      String topic,
+      byte[] key,
+      AssignedPartition source,
+      long offset,
+      long sinceNanos,
+      String reason,
+      boolean quarantine) {}
 
   private final KeyQueues<Task> queues;
   private final Map<OrderingKey, Pause> pauses = new LinkedHashMap<>();
@@ -37,7 +44,9 @@ final class PausedKeys {
   }
 
   void pause(String topic, byte[] key) {
-    pause(new OrderingKey(topic, key), new Pause(topic, key, null, -1, Ticks.now(), "by the application", false));
+    pause(
+        new OrderingKey(topic, key),
+        new Pause(topic, key, null, -1, Ticks.now(), "by the application", false));
   }
 
   void pause(Task failed, String reason) {
@@ -59,7 +68,14 @@ final class PausedKeys {
   }
 
   private static Pause causedBy(Task task, String reason, boolean quarantine) {
-    return new Pause(task.partition().originTopic(), task.record().key(), task.partition(), task.record().offset(), Ticks.now(), reason, quarantine);
+    return new Pause(
+        task.partition().originTopic(),
+        task.record().key(),
+        task.partition(),
+        task.record().offset(),
+        Ticks.now(),
+        reason,
+        quarantine);
   }
 
   boolean isQuarantined(OrderingKey key) {
@@ -82,7 +98,8 @@ final class PausedKeys {
   }
 
   private boolean resumeIf(Predicate<Pause> filter) {
-    List<OrderingKey> keys = pauses.keySet().stream().filter(key -> filter.test(pauses.get(key))).toList();
+    List<OrderingKey> keys =
+        pauses.keySet().stream().filter(key -> filter.test(pauses.get(key))).toList();
     for (OrderingKey key : keys) {
       pauses.remove(key);
       queues.items(key).forEach(task -> task.failures = 0);
@@ -98,18 +115,26 @@ final class PausedKeys {
   private PausedKey describe(OrderingKey key) {
     Pause pause = pauses.get(key);
     List<Task> waiting = queues.items(key);
-    return new PausedKey(pause.topic(), pause.key(), waiting.isEmpty() ? -1 : waiting.get(0).record().partition(), waiting.isEmpty() ? pause.offset() : waiting.get(0).record().offset(),
-        waiting.size(), Duration.ofNanos(Ticks.now() - pause.sinceNanos()), pause.reason(), pause.quarantine());
+    return new PausedKey(
+        pause.topic(),
+        pause.key(),
+        waiting.isEmpty() ? -1 : waiting.get(0).record().partition(),
+        waiting.isEmpty() ? pause.offset() : waiting.get(0).record().offset(),
+        waiting.size(),
+        Duration.ofNanos(Ticks.now() - pause.sinceNanos()),
+        pause.reason(),
+        pause.quarantine());
   }
 
   void addNotes(MemberNotes notes) {
-    pauses.forEach((key, pause) -> {
-      List<Task> waiting = queues.items(key);
-      if (!waiting.isEmpty()) {
-        String state = pause.quarantine() ? "key quarantined: " : "key paused: ";
-        notes.add(waiting.get(0).pending, pause.sinceNanos(), state + pause.reason());
-      }
-    });
+    pauses.forEach(
+        (key, pause) -> {
+          List<Task> waiting = queues.items(key);
+          if (!waiting.isEmpty()) {
+            String state = pause.quarantine() ? "key quarantined: " : "key paused: ";
+            notes.add(waiting.get(0).pending, pause.sinceNanos(), state + pause.reason());
+          }
+        });
   }
 
   void addHealth(List<String> lines) {
@@ -117,7 +142,9 @@ final class PausedKeys {
       String key = paused.key() == null ? "null" : printable(paused.key());
       String state = paused.quarantined() ? "quarantined" : "paused";
       String position = paused.offset() < 0 ? "" : " at offset " + paused.offset();
-      lines.add("key %s of %s is %s%s, %d records waiting (%s)".formatted(key, paused.topic(), state, position, paused.records(), paused.reason()));
+      lines.add(
+          "key %s of %s is %s%s, %d records waiting (%s)"
+              .formatted(key, paused.topic(), state, position, paused.records(), paused.reason()));
     }
   }
 

@@ -1,29 +1,28 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import io.millrace.client.internal.group.AssignedPartition;
-import java.util.concurrent.atomic.AtomicBoolean;
-import io.millrace.client.internal.util.Checks;
-import io.millrace.client.internal.ClientContext;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
+import io.millrace.client.internal.group.AssignedPartition;
+import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.serialization.Serde;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import io.millrace.client.internal.group.PendingRecord;
-import java.util.function.Predicate;
-import io.millrace.client.serialization.Serde;
 import java.util.Set;
-import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
-
-import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
 
 /**
  * Implements {@link Consumer} on the application's thread.
@@ -34,7 +33,8 @@ import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
  *
  * <p>State is guarded by the session lock. Serdes and the failure classifier run without it.
  */
-public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> implements Consumer<K, V> {
+public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
+    implements Consumer<K, V> {
 
   private final AtomicBoolean polling = new AtomicBoolean();
   private final AtomicBoolean wakeupRequested = new AtomicBoolean();
@@ -50,7 +50,12 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
 
   private List<Task> lastPoll = List.of();
 
-  public PollingConsumer(ClientContext context, ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, FailurePublisher publisher) {
+  public PollingConsumer(
+      ClientContext context,
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      FailurePublisher publisher) {
     super(context, config, keySerde, valueSerde, publisher);
   }
 
@@ -58,7 +63,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
   public List<ConsumerRecord<K, V>> poll(Duration timeout) {
     long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
     if (!polling.compareAndSet(false, true)) {
-      throw new IllegalStateException("another thread is polling; use one Consumer per thread, or a Subscription with workers");
+      throw new IllegalStateException(
+          "another thread is polling; use one Consumer per thread, or a Subscription with workers");
     }
     try {
       lock.run(this::finishLastPoll);
@@ -85,7 +91,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
         return records;
       }
       if (batch.isEmpty()) {
-        session.fetcher().await(Math.min(deadlineNanos, lock.get(this::nextDueNanos)) - Ticks.now());
+        session
+            .fetcher()
+            .await(Math.min(deadlineNanos, lock.get(this::nextDueNanos)) - Ticks.now());
       }
     }
   }
@@ -222,20 +230,23 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
   @Override
   public boolean fail(ConsumerRecord<K, V> record, Exception cause) {
     if (config.ackMode() == AckMode.AT_MOST_ONCE) {
-      throw new IllegalStateException("an AT_MOST_ONCE record is already committed; fail requires AT_LEAST_ONCE or MANUAL");
+      throw new IllegalStateException(
+          "an AT_MOST_ONCE record is already committed; fail requires AT_LEAST_ONCE or MANUAL");
     }
     Failure failure = scheduler.classify(Checks.notNull("cause", cause));
-    return lock.get(() -> {
-      Task task = currentTask(record);
-      if (task != null) {
-        failed(task, failure);
-      }
-      return task != null;
-    });
+    return lock.get(
+        () -> {
+          Task task = currentTask(record);
+          if (task != null) {
+            failed(task, failure);
+          }
+          return task != null;
+        });
   }
 
   private void succeeded(Task task) {
-    boolean mayUnblock = task.queue != null || scheduler.circuit.state() != CircuitState.State.CLOSED;
+    boolean mayUnblock =
+        task.queue != null || scheduler.circuit.state() != CircuitState.State.CLOSED;
     untrack(task);
     scheduler.succeeded(task);
     session.acknowledge(task.pending);
@@ -261,7 +272,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
       failed.key = OrderingKey.unordered(failed.record());
     }
     Predicate<Task> sameKey = task -> task.key.equals(failed.key);
-    List<Task> later = inFlight.stream().dropWhile(task -> task != failed).skip(1).filter(sameKey).toList();
+    List<Task> later =
+        inFlight.stream().dropWhile(task -> task != failed).skip(1).filter(sameKey).toList();
     List<Task> front = new ArrayList<>(List.of(failed));
     for (Task task : later) {
       recall(task);
@@ -291,10 +303,11 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
 
   @Override
   public void pauseKey(String topic, byte[] key) {
-    lock.run(() -> {
-      super.pauseKey(topic, key);
-      removeReady(task -> task.key.equals(new OrderingKey(topic, key))).forEach(scheduler::add);
-    });
+    lock.run(
+        () -> {
+          super.pauseKey(topic, key);
+          removeReady(task -> task.key.equals(new OrderingKey(topic, key))).forEach(scheduler::add);
+        });
   }
 
   @Override
@@ -307,15 +320,16 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V> imple
   @Override
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
-    lock.run(() -> {
-      session.beginClose();
-      for (Task task : lastPoll) {
-        if (task.inFlight) {
-          recall(task);
-          session.abandon(task.pending);
-        }
-      }
-    });
+    lock.run(
+        () -> {
+          session.beginClose();
+          for (Task task : lastPoll) {
+            if (task.inFlight) {
+              recall(task);
+              session.abandon(task.pending);
+            }
+          }
+        });
     session.finishClose(timeoutMillis);
     releaseResources();
   }

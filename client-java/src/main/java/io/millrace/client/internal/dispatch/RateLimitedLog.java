@@ -1,9 +1,9 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.internal.group.GroupSession;
-import org.slf4j.Logger;
 import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
 
 /**
  * Logs at most five warnings in ten seconds. The next warning after that reports how many were

@@ -2,7 +2,6 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
-
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
@@ -22,7 +21,7 @@ final class RetryPlanner {
   record GiveUp(FailurePolicy.Action action) implements Step {}
 
   private static final int MAX_DOUBLINGS = 40;
-private static final double JITTER = 0.2;
+  private static final double JITTER = 0.2;
 
   private final FailurePolicy policy;
   private final RetryBudget budget;
@@ -42,7 +41,7 @@ private static final double JITTER = 0.2;
   }
 
   FailureKind classify(Exception failure) {
-    
+
     try {
       FailureKind kind = policy.classifier().apply(failure);
       return kind == null ? FailureKind.UNKNOWN : kind;
@@ -63,11 +62,12 @@ private static final double JITTER = 0.2;
     if (kind == FailureKind.PERMANENT) {
       return new GiveUp(policy.finalAction());
     }
-    
+
     if (kind == FailureKind.POSTPONED) {
       return new Retry(jittered(policy.maxBackoff().toMillis()));
     }
-    int limit = kind == FailureKind.UNKNOWN ? policy.maxUnknownAttempts() : policy.maxRetryableAttempts();
+    int limit =
+        kind == FailureKind.UNKNOWN ? policy.maxUnknownAttempts() : policy.maxRetryableAttempts();
     boolean moreTopics = stage < policy.retryTopicDelays().size();
     if (attempts < limit) {
       if (budget.tryAcquire(nowNanos)) {
@@ -84,13 +84,14 @@ private static final double JITTER = 0.2;
   }
 
   private long delayNanos(int attempts) {
-    
-    double millis = policy.initialBackoff().toMillis() * Math.pow(2, Math.min(attempts - 1, MAX_DOUBLINGS));
+
+    double millis =
+        policy.initialBackoff().toMillis() * Math.pow(2, Math.min(attempts - 1, MAX_DOUBLINGS));
     return jittered(Math.min(millis, policy.maxBackoff().toMillis()));
   }
 
   private long jittered(double millis) {
-    
+
     double factor = 1 - JITTER + 2 * JITTER * random.getAsDouble();
     return (long) (millis * factor * TimeUnit.MILLISECONDS.toNanos(1));
   }

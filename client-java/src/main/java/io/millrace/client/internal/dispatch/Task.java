@@ -1,8 +1,8 @@
 package io.millrace.client.internal.dispatch;
 
-import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Ordering;
+import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
 
 /** The processing state of one record. Guarded by the session lock. */

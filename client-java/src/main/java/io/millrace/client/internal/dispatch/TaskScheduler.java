@@ -1,37 +1,36 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
-import java.util.ArrayList;
-import io.millrace.client.internal.group.AssignedPartition;
-import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.internal.group.Counters;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.internal.group.GroupErrors;
-import io.millrace.client.internal.group.GroupSession;
-import java.util.LinkedHashMap;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
-import io.millrace.client.internal.group.MemberNotes;
-import io.millrace.common.MillraceException;
-import io.millrace.client.internal.group.PendingRecord;
-import io.millrace.client.internal.util.Ticks;
-import java.util.concurrent.TimeUnit;
-
 import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
+import io.millrace.client.internal.group.AssignedPartition;
+import io.millrace.client.internal.group.Counters;
+import io.millrace.client.internal.group.GroupErrors;
+import io.millrace.client.internal.group.GroupSession;
+import io.millrace.client.internal.group.MemberNotes;
+import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.MillraceException;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Chooses the next record to process and applies the {@link FailurePolicy} to the result.
  *
  * <p>A record that moves to a retry or dead-letter topic is acknowledged only after its copy is.
- * Until then it stays at the head of its key queue, which keeps the copies of a key in order without
- * occupying a worker.
+ * Until then it stays at the head of its key queue, which keeps the copies of a key in order
+ * without occupying a worker.
  *
  * <p>Guarded by the session lock.
  */
@@ -123,7 +122,8 @@ final class TaskScheduler {
       if (task.pending.isStale()) {
         abandon(task);
       } else if (pausedKeys.isQuarantined(task.key)) {
-        String reason = "not processed: the key is quarantined because " + pausedKeys.reason(task.key);
+        String reason =
+            "not processed: the key is quarantined because " + pausedKeys.reason(task.key);
         deadLetter(task, FailureKind.UNKNOWN, reason, null);
       } else if (!task.pending.unpark()) {
         queues.retryAt(queue, now + CREDIT_RETRY_NANOS);
@@ -186,7 +186,8 @@ final class TaskScheduler {
       giveUp(task, failure, action == Action.DEAD_LETTER ? action : Action.DROP);
       return;
     }
-    RetryPlanner.Step step = planner.nextStep(failure.kind(), task.failures, task.partition().retryStage(), Ticks.now());
+    RetryPlanner.Step step =
+        planner.nextStep(failure.kind(), task.failures, task.partition().retryStage(), Ticks.now());
     if (step instanceof RetryPlanner.Retry retry) {
       retryInPlace(task, failure, retry.delayNanos());
     } else if (step instanceof RetryPlanner.ToRetryTopic move) {
@@ -212,7 +213,9 @@ final class TaskScheduler {
     circuit.failed(task.circuitPhase, Ticks.now());
     if (circuit.openCount() > openCount) {
       long millis = config.failurePolicy().circuitBreaker().openDuration().toMillis();
-      circuitReason = "the circuit breaker is open and retries every %d ms; last failure: %s".formatted(millis, FailureHeaders.reasonOf(failure.cause()));
+      circuitReason =
+          "the circuit breaker is open and retries every %d ms; last failure: %s"
+              .formatted(millis, FailureHeaders.reasonOf(failure.cause()));
       stallLog.warn(circuitReason, null);
     }
   }
@@ -236,10 +239,13 @@ final class TaskScheduler {
   }
 
   private void moveToRetryTopic(Task task, Failure failure, RetryPlanner.ToRetryTopic move) {
-    String topic = ConsumerConfig.retryTopic(task.partition().originTopic(), config.group(), move.stage());
+    String topic =
+        ConsumerConfig.retryTopic(task.partition().originTopic(), config.group(), move.stage());
     logRetry(task, failure, "moving it to " + topic);
     String reason = FailureHeaders.reasonOf(failure.cause());
-    FailureHeaders headers = headers(task, failure.kind(), reason, failure.cause()).withRetry(move.stage(), System.currentTimeMillis() + move.delayMillis());
+    FailureHeaders headers =
+        headers(task, failure.kind(), reason, failure.cause())
+            .withRetry(move.stage(), System.currentTimeMillis() + move.delayMillis());
     publish(new Copy(task, topic, headers, false), 0);
   }
 
@@ -283,13 +289,27 @@ final class TaskScheduler {
         previous == null ? record.partition() : previous.originPartition(),
         previous == null ? record.offset() : previous.originOffset(),
         previous == null ? record.timestampMillis() : previous.originTimestampMillis(),
-        config.group(), task.partition().retryStage(), task.failures + (previous == null ? 0 : previous.attempts()), kind, reason,
+        config.group(),
+        task.partition().retryStage(),
+        task.failures + (previous == null ? 0 : previous.attempts()),
+        kind,
+        reason,
         cause == null ? null : FailureHeaders.stackOf(cause),
-        previous == null ? firstFailure : previous.firstFailureMillis(), now, 0);
+        previous == null ? firstFailure : previous.firstFailureMillis(),
+        now,
+        0);
   }
 
   private void publish(Copy copy, int retries) {
-    session.lock().defer(() -> publisher.send(copy.topic(), copy.task().pending, copy.headers(), error -> session.lock().run(() -> onPublished(copy, retries, error))));
+    session
+        .lock()
+        .defer(
+            () ->
+                publisher.send(
+                    copy.topic(),
+                    copy.task().pending,
+                    copy.headers(),
+                    error -> session.lock().run(() -> onPublished(copy, retries, error))));
   }
 
   private void onPublished(Copy copy, int retries, Throwable error) {
@@ -309,7 +329,8 @@ final class TaskScheduler {
     } else {
       String reason = task + " cannot be copied to " + copy.topic() + ": " + error.getMessage();
       if (error instanceof MillraceException e && !GroupErrors.isFatal(e)) {
-        stalledCopies.put(task, new Stall(stall == null ? Ticks.now() : stall.sinceNanos(), reason));
+        stalledCopies.put(
+            task, new Stall(stall == null ? Ticks.now() : stall.sinceNanos(), reason));
         stallLog.warn(reason + "; retrying", null);
         session.schedule(() -> publish(copy, retries + 1), PUBLISH_BACKOFF.nanos(retries));
       } else {

@@ -1,23 +1,22 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.consumer.AckMode;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
 import com.google.protobuf.ByteString;
-import io.millrace.client.internal.metadata.Call;
+import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.fetch.Fetcher;
+import io.millrace.client.internal.group.Membership.Assigned;
+import io.millrace.client.internal.metadata.Call;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.batch.RecordView;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import io.millrace.common.MillraceException;
-import io.millrace.protocol.batch.RecordView;
-import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.TimeUnit;
-import io.millrace.common.TopicPartition;
-
-import io.millrace.client.internal.group.Membership.Assigned;
 
 /**
  * One period of consuming a partition. A seek or a repeated claim closes this instance and creates
@@ -36,7 +35,12 @@ public final class AssignedPartition {
   /** The protocol's limit on processed ranges in one commit. */
   private static final int MAX_RANGES = 1_000;
 
-  enum State { CLAIMING, ACTIVE, RELEASING, CLOSED }
+  enum State {
+    CLAIMING,
+    ACTIVE,
+    RELEASING,
+    CLOSED
+  }
 
   /** An at-most-once record that may be delivered once this progress version is committed. */
   record AwaitingCommit(PendingRecord record, long version) {}
@@ -184,7 +188,8 @@ public final class AssignedPartition {
 
   /** Returns why the partition cannot be claimed, committed or read, or an empty string. */
   String lastError() {
-    String error = request == null || request.lastError().isEmpty() ? rejection : request.lastError();
+    String error =
+        request == null || request.lastError().isEmpty() ? rejection : request.lastError();
     if (!error.isEmpty()) {
       return (progress == null ? "cannot claim: " : "cannot commit: ") + error;
     }
@@ -197,13 +202,18 @@ public final class AssignedPartition {
   }
 
   String health() {
-    String text = switch (state) {
-      case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
-      case ACTIVE -> fetch.health() + "; " + progress + (paused ? "; paused" : "");
-      case RELEASING, CLOSED -> name + ": releasing, " + pending.size() + " records in flight";
-    };
+    String text =
+        switch (state) {
+          case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
+          case ACTIVE -> fetch.health() + "; " + progress + (paused ? "; paused" : "");
+          case RELEASING, CLOSED -> name + ": releasing, " + pending.size() + " records in flight";
+        };
     if (gapLimitReached) {
-      text += "; at the limit of " + MAX_RANGES + " commit gaps, waiting for offset " + progress.oldestOpen();
+      text +=
+          "; at the limit of "
+              + MAX_RANGES
+              + " commit gaps, waiting for offset "
+              + progress.oldestOpen();
     }
     return lastError().isEmpty() ? text : text + " (" + lastError() + ")";
   }

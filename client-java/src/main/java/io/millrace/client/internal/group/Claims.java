@@ -1,24 +1,23 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.network.Api;
 import com.google.protobuf.ByteString;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.group.AssignedPartition.State;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.ClaimResult;
-import io.millrace.client.internal.ClientContext;
-import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.client.internal.util.Futures;
-import java.util.List;
-import java.util.Map;
-import io.millrace.common.MillraceException;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.StartPolicy;
-
-import io.millrace.client.internal.group.AssignedPartition.State;
+import java.util.List;
+import java.util.Map;
 
 /**
  * Claims assigned partitions at their leaders. A claim fences the previous owner and returns the
@@ -31,13 +30,22 @@ final class Claims {
 
   Claims(GroupSession session) {
     this.session = session;
-    this.format = new PartitionCall.Format<>(Api.CLAIM, this::request, ClaimResponse::getResultsList,
-        // Fencing is treated as a result, because the coordinator needs the epoch in it.
-        result -> isFenced(result) ? ErrorInfo.getDefaultInstance() : result.getError());
+    this.format =
+        new PartitionCall.Format<>(
+            Api.CLAIM,
+            this::request,
+            ClaimResponse::getResultsList,
+            // Fencing is treated as a result, because the coordinator needs the epoch in it.
+            result -> isFenced(result) ? ErrorInfo.getDefaultInstance() : result.getError());
   }
 
   private ClaimRequest request(RequestContext context, List<ClaimPartition> entries) {
-    return ClaimRequest.newBuilder().setContext(context).setGroup(session.config.group()).setMember(session.memberId).addAllPartitions(entries).build();
+    return ClaimRequest.newBuilder()
+        .setContext(context)
+        .setGroup(session.config.group())
+        .setMember(session.memberId)
+        .addAllPartitions(entries)
+        .build();
   }
 
   private static boolean isFenced(ClaimResult result) {
@@ -49,7 +57,9 @@ final class Claims {
       return;
     }
     OffsetSpec start = session.config.start();
-    if (partition.assignment.fromStart() || partition.retryStage() > 0 || start instanceof OffsetSpec.Earliest) {
+    if (partition.assignment.fromStart()
+        || partition.retryStage() > 0
+        || start instanceof OffsetSpec.Earliest) {
       send(partition, StartPolicy.START_EARLIEST, 0);
     } else if (start instanceof OffsetSpec.Latest) {
       send(partition, StartPolicy.START_LATEST, 0);
@@ -60,9 +70,12 @@ final class Claims {
 
   private void lookUpStart(AssignedPartition partition, OffsetSpec start) {
     ClientContext context = session.context;
-    context.offsets().lookUp(Map.of(partition.name, start), context.config().requestTimeoutMillis())
+    context
+        .offsets()
+        .lookUp(Map.of(partition.name, start), context.config().requestTimeoutMillis())
         .thenApply(offsets -> offsets.get(partition.name).offset())
-        .whenComplete((offset, error) -> session.schedule(() -> onLookUp(partition, offset, error), 0));
+        .whenComplete(
+            (offset, error) -> session.schedule(() -> onLookUp(partition, offset, error), 0));
   }
 
   private void onLookUp(AssignedPartition partition, Long offset, Throwable failure) {
@@ -94,7 +107,13 @@ final class Claims {
 
     @Override
     protected ClaimPartition entry(ByteString topicId) {
-      return ClaimPartition.newBuilder().setTopicId(topicId).setPartition(target.name.partition()).setEpoch(target.assignment.claimEpoch()).setStart(start).setStartOffset(startOffset).build();
+      return ClaimPartition.newBuilder()
+          .setTopicId(topicId)
+          .setPartition(target.name.partition())
+          .setEpoch(target.assignment.claimEpoch())
+          .setStart(start)
+          .setStartOffset(startOffset)
+          .build();
     }
 
     @Override

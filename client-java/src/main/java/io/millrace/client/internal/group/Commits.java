@@ -1,39 +1,38 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.network.Api;
-import java.util.ArrayList;
 import com.google.protobuf.ByteString;
-import java.util.Collection;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.errors.CommitFailedException;
+import io.millrace.client.errors.RequestFailedException;
+import io.millrace.client.internal.group.AssignedPartition.State;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.RequestContext;
 import java.time.Duration;
-import io.millrace.common.ErrorCode;
-import io.millrace.client.consumer.GroupMember;
+import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import io.millrace.common.MillraceException;
-import io.millrace.protocol.message.OffsetRange;
-import io.millrace.common.Outcome;
-import io.millrace.client.internal.metadata.PartitionCall;
-import java.util.function.Predicate;
-import io.millrace.client.admin.ProcessedRange;
-import io.millrace.protocol.message.RequestContext;
-import io.millrace.client.errors.RequestFailedException;
 import java.util.Set;
-import io.millrace.client.internal.util.Ticks;
-import io.millrace.common.TopicPartition;
-
-import io.millrace.client.internal.group.AssignedPartition.State;
+import java.util.function.Predicate;
 
 /**
- * Commits the progress of a member's partitions. Each partition has at most one commit in flight, so
- * its commits cannot be reordered. Commits are sent once per commit interval, or immediately when
- * something is waiting for them. Guarded by the session lock.
+ * Commits the progress of a member's partitions. Each partition has at most one commit in flight,
+ * so its commits cannot be reordered. Commits are sent once per commit interval, or immediately
+ * when something is waiting for them. Guarded by the session lock.
  */
 final class Commits {
 
@@ -47,11 +46,18 @@ final class Commits {
 
   Commits(GroupSession session) {
     this.session = session;
-    this.format = new PartitionCall.Format<>(Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
+    this.format =
+        new PartitionCall.Format<>(
+            Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
   }
 
   private CommitRequest request(RequestContext context, List<CommitPartition> entries) {
-    return CommitRequest.newBuilder().setContext(context).setGroup(session.config.group()).setMember(session.memberId).addAllPartitions(entries).build();
+    return CommitRequest.newBuilder()
+        .setContext(context)
+        .setGroup(session.config.group())
+        .setMember(session.memberId)
+        .addAllPartitions(entries)
+        .build();
   }
 
   /** Arranges for the partition's new progress to be committed. */
@@ -61,10 +67,12 @@ final class Commits {
       flush();
     } else if (!flushScheduled) {
       flushScheduled = true;
-      session.schedule(() -> {
-        flushScheduled = false;
-        flush();
-      }, interval.toNanos());
+      session.schedule(
+          () -> {
+            flushScheduled = false;
+            flush();
+          },
+          interval.toNanos());
     }
   }
 
@@ -83,7 +91,8 @@ final class Commits {
       if (partition.predecessor != null && partition.predecessor.request == null) {
         partition.predecessor = null;
       }
-      partition.commitDue = partition.request != null || partition.predecessor != null || partition.commitBackoff;
+      partition.commitDue =
+          partition.request != null || partition.predecessor != null || partition.commitBackoff;
       if (partition.commitDue || !partition.isClaimed()) {
         continue;
       }
@@ -106,20 +115,22 @@ final class Commits {
   /** Implements {@link GroupMember#commit}. Called without the lock. */
   void commitAndWait(long timeoutMillis) {
     Map<AssignedPartition, Long> versions = new HashMap<>();
-    session.lock.run(() -> {
-      for (AssignedPartition partition : session.partitions.values()) {
-        if (partition.isClaimed()) {
-          versions.put(partition, partition.progress.version());
-        }
-      }
-      flush();
-    });
+    session.lock.run(
+        () -> {
+          for (AssignedPartition partition : session.partitions.values()) {
+            if (partition.isClaimed()) {
+              versions.put(partition, partition.progress.version());
+            }
+          }
+          flush();
+        });
     session.lock.run(() -> awaitVersions(versions, timeoutMillis));
   }
 
   private void awaitVersions(Map<AssignedPartition, Long> versions, long timeoutMillis) {
     Set<AssignedPartition> partitions = versions.keySet();
-    Predicate<AssignedPartition> waiting = partition -> partition.isClaimed() && partition.committedVersion < versions.get(partition);
+    Predicate<AssignedPartition> waiting =
+        partition -> partition.isClaimed() && partition.committedVersion < versions.get(partition);
     boolean finished = session.await(() -> partitions.stream().noneMatch(waiting), timeoutMillis);
     session.checkNotFailed();
     // A concurrent call may already have cleared these losses.
@@ -131,9 +142,13 @@ final class Commits {
     }
     if (!finished) {
       throw new RequestFailedException(
-          Thread.currentThread().isInterrupted() ? ErrorCode.INTERRUPTED : ErrorCode.REQUEST_TIMEOUT,
-          "the commit is still in progress: " + partitions.stream().filter(waiting).map(AssignedPartition::health).toList(),
-          Outcome.UNKNOWN, null);
+          Thread.currentThread().isInterrupted()
+              ? ErrorCode.INTERRUPTED
+              : ErrorCode.REQUEST_TIMEOUT,
+          "the commit is still in progress: "
+              + partitions.stream().filter(waiting).map(AssignedPartition::health).toList(),
+          Outcome.UNKNOWN,
+          null);
     }
   }
 
@@ -145,9 +160,14 @@ final class Commits {
     CommitCall(AssignedPartition partition, boolean release) {
       super(format, session, partition);
       ProcessedOffsets offsets = partition.progress.current();
-      CommitPartition.Builder commit = CommitPartition.newBuilder().setTopicId(partition.topicId()).setPartition(partition.name.partition())
-          .setClaimEpoch(partition.assignment.claimEpoch()).setOffset(offsets.committed())
-          .setRewind(partition.rewind || (release && partition.rewindOnRelease)).setRelease(release);
+      CommitPartition.Builder commit =
+          CommitPartition.newBuilder()
+              .setTopicId(partition.topicId())
+              .setPartition(partition.name.partition())
+              .setClaimEpoch(partition.assignment.claimEpoch())
+              .setOffset(offsets.committed())
+              .setRewind(partition.rewind || (release && partition.rewindOnRelease))
+              .setRelease(release);
       for (ProcessedRange range : offsets.above()) {
         commit.addProcessed(OffsetRange.newBuilder().setFirst(range.first()).setEnd(range.end()));
       }
@@ -160,13 +180,16 @@ final class Commits {
       return entry;
     }
 
-    /** After a seek, the outcome must still be resolved so that this commit cannot undo the seek. */
+    /**
+     * After a seek, the outcome must still be resolved so that this commit cannot undo the seek.
+     */
     @Override
     protected boolean isWanted() {
-      return session.lock.get(() -> {
-        AssignedPartition current = session.partitions.get(target.name);
-        return current == target || (current != null && current.predecessor == target);
-      });
+      return session.lock.get(
+          () -> {
+            AssignedPartition current = session.partitions.get(target.name);
+            return current == target || (current != null && current.predecessor == target);
+          });
     }
 
     @Override
@@ -188,10 +211,12 @@ final class Commits {
         return;
       }
       target.commitBackoff = true;
-      session.schedule(() -> {
-        target.commitBackoff = false;
-        flush(List.of(target));
-      }, REJECTED_RETRY_NANOS);
+      session.schedule(
+          () -> {
+            target.commitBackoff = false;
+            flush(List.of(target));
+          },
+          REJECTED_RETRY_NANOS);
     }
   }
 }

@@ -1,32 +1,31 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.network.Api;
-import java.util.ArrayList;
-import io.millrace.client.internal.util.Backoff;
-import io.millrace.client.internal.network.BrokerAddress;
-import io.millrace.client.internal.network.BrokerErrorException;
-import io.netty.buffer.ByteBuf;
-import io.millrace.client.internal.metadata.ClusterView;
-import java.util.concurrent.CompletableFuture;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.internal.util.Deadline;
-import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.GroupHeartbeatRequest;
-import io.millrace.protocol.message.GroupHeartbeatResponse;
-import io.millrace.protocol.message.HeartbeatKind;
-import java.util.List;
-import java.util.Locale;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import io.millrace.client.internal.metadata.MetadataCache;
-import io.millrace.common.MillraceException;
-import io.millrace.client.internal.metadata.RequestDriver;
-import io.millrace.client.internal.network.ResponseHandler;
-import java.util.concurrent.TimeUnit;
-
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Heartbeat;
 import io.millrace.client.internal.group.Membership.PartitionId;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.RequestDriver;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.BrokerErrorException;
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.HeartbeatKind;
+import io.netty.buffer.ByteBuf;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Exchanges heartbeats with the group coordinator. As in KIP-848, a request lists the partitions
@@ -98,32 +97,44 @@ final class CoordinatorClient {
     urgent = false;
     coordinator = address;
     Heartbeat heartbeat = membership.next();
-    ResponseHandler<GroupHeartbeatResponse> handler = new ResponseHandler<>() {
-      @Override
-      public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
-        complete(address, () -> apply(heartbeat.number(), response));
-      }
+    ResponseHandler<GroupHeartbeatResponse> handler =
+        new ResponseHandler<>() {
+          @Override
+          public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
+            complete(address, () -> apply(heartbeat.number(), response));
+          }
 
-      @Override
-      public void onFailure(MillraceException error) {
-        complete(address, () -> handleError(error));
-      }
-    };
+          @Override
+          public void onFailure(MillraceException error) {
+            complete(address, () -> handleError(error));
+          }
+        };
     GroupHeartbeatRequest.Builder request = toRequest(heartbeat);
     long timeout = request.getMaxWaitMillis() + RESPONSE_GRACE_MILLIS;
     request.setContext(metadata.context(timeout));
-    session.context.connections().send(address, view.coordinator(), Api.GROUP_HEARTBEAT, request.build(), null, timeout, handler);
+    session
+        .context
+        .connections()
+        .send(
+            address,
+            view.coordinator(),
+            Api.GROUP_HEARTBEAT,
+            request.build(),
+            null,
+            timeout,
+            handler);
   }
 
   private void complete(BrokerAddress sender, Runnable action) {
-    session.lock.run(() -> {
-      inFlight--;
-      // A late response from a former coordinator could contradict the current one.
-      if (running && sender.equals(coordinator)) {
-        action.run();
-      }
-      maybeSend();
-    });
+    session.lock.run(
+        () -> {
+          inFlight--;
+          // A late response from a former coordinator could contradict the current one.
+          if (running && sender.equals(coordinator)) {
+            action.run();
+          }
+          maybeSend();
+        });
   }
 
   private void apply(long requestNumber, GroupHeartbeatResponse response) {
@@ -135,14 +146,24 @@ final class CoordinatorClient {
     if (!session.isClosing()) {
       for (var entry : response.getAssignedList()) {
         PartitionId id = new PartitionId(entry.getTopicId(), entry.getPartition());
-        assigned.add(new Assigned(id, entry.getTopic(), entry.getClaimEpoch(), entry.getFromStart()));
+        assigned.add(
+            new Assigned(id, entry.getTopic(), entry.getClaimEpoch(), entry.getFromStart()));
       }
     }
-    session.apply(membership.onResponse(requestNumber, response.getEpoch(), response.getRevision(), assigned, response.getPendingCount()));
+    session.apply(
+        membership.onResponse(
+            requestNumber,
+            response.getEpoch(),
+            response.getRevision(),
+            assigned,
+            response.getPendingCount()));
     boolean idle = membership.holdsNothing() && membership.pending() == 0 && !session.isClosing();
     idleResponses = idle ? idleResponses + 1 : 0;
     if (idleResponses == HEARTBEATS_PER_SESSION) {
-      LOG.warn("Group {}: member {} is idle because no partition is assigned to it. Either the group has more members than partitions, or no topic matches the subscription.", config.group(), session.memberId);
+      LOG.warn(
+          "Group {}: member {} is idle because no partition is assigned to it. Either the group has more members than partitions, or no topic matches the subscription.",
+          config.group(),
+          session.memberId);
     }
   }
 
@@ -172,10 +193,12 @@ final class CoordinatorClient {
     failures++;
     backingOff = true;
     session.lock.defer(metadata::refreshSoon);
-    session.schedule(() -> {
-      backingOff = false;
-      maybeSend();
-    }, delayNanos);
+    session.schedule(
+        () -> {
+          backingOff = false;
+          maybeSend();
+        },
+        delayNanos);
   }
 
   /**
@@ -190,36 +213,59 @@ final class CoordinatorClient {
   }
 
   private void sendLeave(CompletableFuture<Void> done) {
-    RequestDriver.Request request = context -> newRequest(HeartbeatKind.HEARTBEAT_LEAVE).setContext(context).build();
-    session.context.requests().toCoordinator(Api.GROUP_HEARTBEAT, Deadline.after(LEAVE_TIMEOUT_MILLIS), request)
+    RequestDriver.Request request =
+        context -> newRequest(HeartbeatKind.HEARTBEAT_LEAVE).setContext(context).build();
+    session
+        .context
+        .requests()
+        .toCoordinator(Api.GROUP_HEARTBEAT, Deadline.after(LEAVE_TIMEOUT_MILLIS), request)
         // The deadline needs the event loop, which a fatal error may have stopped.
         .orTimeout(LEAVE_TIMEOUT_MILLIS + RESPONSE_GRACE_MILLIS, TimeUnit.MILLISECONDS)
-        .whenComplete((response, error) -> {
-          done.complete(null);
-          if (error != null) {
-            LOG.info("Group {}: failed to leave: {}", config.group(), error.toString());
-          }
-        });
+        .whenComplete(
+            (response, error) -> {
+              done.complete(null);
+              if (error != null) {
+                LOG.info("Group {}: failed to leave: {}", config.group(), error.toString());
+              }
+            });
   }
 
   private GroupHeartbeatRequest.Builder toRequest(Heartbeat heartbeat) {
-    GroupHeartbeatRequest.Builder request = newRequest(heartbeat.join() ? HeartbeatKind.HEARTBEAT_JOIN : HeartbeatKind.HEARTBEAT_STAY)
-        .setRevision(heartbeat.revision()).setEpoch(heartbeat.epoch()).addAllNotes(session.notes());
+    GroupHeartbeatRequest.Builder request =
+        newRequest(heartbeat.join() ? HeartbeatKind.HEARTBEAT_JOIN : HeartbeatKind.HEARTBEAT_STAY)
+            .setRevision(heartbeat.revision())
+            .setEpoch(heartbeat.epoch())
+            .addAllNotes(session.notes());
     for (var held : heartbeat.held().entrySet()) {
-      request.addHeldBuilder().setTopicId(held.getKey().topicId()).setPartition(held.getKey().partition()).setClaimEpoch(held.getValue());
+      request
+          .addHeldBuilder()
+          .setTopicId(held.getKey().topicId())
+          .setPartition(held.getKey().partition())
+          .setClaimEpoch(held.getValue());
     }
     for (Membership.Rejected claim : heartbeat.rejected()) {
-      request.addRejectedBuilder().setTopicId(claim.id().topicId()).setPartition(claim.id().partition()).setFenceEpoch(claim.fenceEpoch());
+      request
+          .addRejectedBuilder()
+          .setTopicId(claim.id().topicId())
+          .setPartition(claim.id().partition())
+          .setFenceEpoch(claim.fenceEpoch());
     }
     return request;
   }
 
   private GroupHeartbeatRequest.Builder newRequest(HeartbeatKind kind) {
     int sessionMillis = (int) config.sessionTimeout().toMillis();
-    return GroupHeartbeatRequest.newBuilder().setKind(kind).setGroup(config.group()).setMember(session.memberId).setInstance(config.instanceId())
-        .addAllTopics(session.topics.topics()).addAllPatterns(config.patterns()).addAllExcluded(session.topics.excluded())
+    return GroupHeartbeatRequest.newBuilder()
+        .setKind(kind)
+        .setGroup(config.group())
+        .setMember(session.memberId)
+        .setInstance(config.instanceId())
+        .addAllTopics(session.topics.topics())
+        .addAllPatterns(config.patterns())
+        .addAllExcluded(session.topics.excluded())
         .setAssignor(config.assignor().name().toLowerCase(Locale.ROOT))
-        .setSessionTimeoutMillis(sessionMillis).setMaxWaitMillis(sessionMillis / HEARTBEATS_PER_SESSION)
+        .setSessionTimeoutMillis(sessionMillis)
+        .setMaxWaitMillis(sessionMillis / HEARTBEATS_PER_SESSION)
         .setReleaseTimeoutMillis((int) config.releaseTimeout().toMillis());
   }
 
@@ -230,10 +276,15 @@ final class CoordinatorClient {
     if (!membership.isJoined()) {
       return lastError.isEmpty() ? "joining" : "joining (" + lastError + ")";
     }
-    String text = membership.holdsNothing() ? "idle member, no partition is assigned" : "member with " + membership.held() + " partitions";
+    String text =
+        membership.holdsNothing()
+            ? "idle member, no partition is assigned"
+            : "member with " + membership.held() + " partitions";
     if (membership.pending() > 0) {
       text += "; waiting for other members to release " + membership.pending();
     }
-    return lastError.isEmpty() ? text : text + "; continuing without a coordinator (" + lastError + ")";
+    return lastError.isEmpty()
+        ? text
+        : text + "; continuing without a coordinator (" + lastError + ")";
   }
 }

@@ -16,6 +16,18 @@ public final class Counters {
   long commits;
 
   public ConsumerStats snapshot(Fetcher fetcher, long circuitOpened) {
-    return new ConsumerStats(handled, failed, retriedInPlace, toRetryTopics, deadLetters, dropped, lostBeforeClaim + fetcher.recordsLost(), staleResults, fetcher.unacknowledged(), fetcher.maxUnacknowledged(), commits, circuitOpened);
+    return new ConsumerStats(
+        handled,
+        failed,
+        retriedInPlace,
+        toRetryTopics,
+        deadLetters,
+        dropped,
+        lostBeforeClaim + fetcher.recordsLost(),
+        staleResults,
+        fetcher.unacknowledged(),
+        fetcher.maxUnacknowledged(),
+        commits,
+        circuitOpened);
   }
 }

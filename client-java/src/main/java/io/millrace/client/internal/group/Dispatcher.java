@@ -2,7 +2,9 @@ package io.millrace.client.internal.group;
 
 import java.util.List;
 
-/** Passes a {@link GroupSession}'s records to the application. Called with the session lock held. */
+/**
+ * Passes a {@link GroupSession}'s records to the application. Called with the session lock held.
+ */
 public interface Dispatcher {
 
   /** Queues records. Each must eventually be acknowledged, abandoned or withdrawn. */

@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.common.MillraceException;
 import io.millrace.client.errors.RecordsLostException;
+import io.millrace.common.MillraceException;
 
 /** Classifies the errors of a group member's requests. */
 public final class GroupErrors {
@@ -14,7 +14,17 @@ public final class GroupErrors {
    */
   public static boolean isFatal(MillraceException error) {
     return switch (error.code()) {
-      case MEMBER_FENCED, INVALID_GROUP_NAME, INVALID_TOPIC_NAME, INVALID_SETTING, MALFORMED_REQUEST, UNKNOWN_API, UNSUPPORTED_VERSION, UNAUTHENTICATED, FRAME_TOO_LARGE, RECORD_TOO_LARGE -> true;
+      case MEMBER_FENCED,
+          INVALID_GROUP_NAME,
+          INVALID_TOPIC_NAME,
+          INVALID_SETTING,
+          MALFORMED_REQUEST,
+          UNKNOWN_API,
+          UNSUPPORTED_VERSION,
+          UNAUTHENTICATED,
+          FRAME_TOO_LARGE,
+          RECORD_TOO_LARGE ->
+          true;
       default -> false;
     };
   }

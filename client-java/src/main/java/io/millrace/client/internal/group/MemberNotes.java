@@ -1,15 +1,15 @@
 package io.millrace.client.internal.group;
 
-import java.util.ArrayList;
 import com.google.protobuf.ByteString;
-import java.util.List;
-import io.millrace.protocol.message.MemberNote;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.protocol.message.MemberNote;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Collects the diagnostics that a heartbeat carries for {@code millrace group why}. Notes beyond the
- * protocol's limits are dropped or truncated. Start times are in {@link Ticks}.
+ * Collects the diagnostics that a heartbeat carries for {@code millrace group why}. Notes beyond
+ * the protocol's limits are dropped or truncated. Start times are in {@link Ticks}.
  */
 public final class MemberNotes {
 
@@ -45,7 +45,9 @@ public final class MemberNotes {
   }
 
   private static MemberNote.Builder about(AssignedPartition partition) {
-    return MemberNote.newBuilder().setTopicId(partition.topicId()).setPartition(partition.name.partition());
+    return MemberNote.newBuilder()
+        .setTopicId(partition.topicId())
+        .setPartition(partition.name.partition());
   }
 
   List<MemberNote> list() {

@@ -36,7 +36,8 @@ public final class PendingRecord {
   @SuppressWarnings("unchecked") // A member always passes the same serdes.
   public <K, V> ConsumerRecord<K, V> deserialize(Serde<K> keys, Serde<V> values) {
     if (deserialized == null) {
-      deserialized = record.withKeyValue(keys.deserialize(record.key()), values.deserialize(record.value()));
+      deserialized =
+          record.withKeyValue(keys.deserialize(record.key()), values.deserialize(record.value()));
     }
     return (ConsumerRecord<K, V>) deserialized;
   }

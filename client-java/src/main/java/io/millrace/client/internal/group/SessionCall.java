@@ -1,11 +1,11 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.common.MillraceException;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.millrace.common.MillraceException;
-import io.millrace.client.internal.metadata.PartitionCall;
-import java.util.concurrent.TimeUnit;
 
 /**
  * A claim or commit, retried without a deadline. Its result is handled under the session lock, and
@@ -34,27 +34,33 @@ abstract class SessionCall<E, T> extends PartitionCall<E, T> {
 
   @Override
   protected final void onSuccess(T result) {
-    finish(() -> {
-      target.rejection = "";
-      succeeded(result);
-    });
+    finish(
+        () -> {
+          target.rejection = "";
+          succeeded(result);
+        });
   }
 
   @Override
   protected final void onFailure(MillraceException error) {
-    finish(() -> {
-      if (GroupErrors.isFatal(error)) {
-        session.fail(error);
-      } else if (GroupErrors.requiresNewClaim(error) && target.isClaimed()) {
-        session.reclaim(target, error);
-      } else {
-        if (target.rejection.isEmpty()) {
-          LOG.warn("Group {}: the leader of {} rejected a claim or commit: {}", session.config.group(), target, error.getMessage());
-        }
-        target.rejection = error.getMessage();
-        rejected(error);
-      }
-    });
+    finish(
+        () -> {
+          if (GroupErrors.isFatal(error)) {
+            session.fail(error);
+          } else if (GroupErrors.requiresNewClaim(error) && target.isClaimed()) {
+            session.reclaim(target, error);
+          } else {
+            if (target.rejection.isEmpty()) {
+              LOG.warn(
+                  "Group {}: the leader of {} rejected a claim or commit: {}",
+                  session.config.group(),
+                  target,
+                  error.getMessage());
+            }
+            target.rejection = error.getMessage();
+            rejected(error);
+          }
+        });
   }
 
   @Override
@@ -63,14 +69,15 @@ abstract class SessionCall<E, T> extends PartitionCall<E, T> {
   }
 
   private void finish(Runnable action) {
-    session.lock.run(() -> {
-      target.request = null;
-      if (target.state == AssignedPartition.State.CLOSED) {
-        session.commits.flush(); // A seek may be waiting for this request.
-      } else {
-        action.run();
-      }
-      session.changed.signalAll();
-    });
+    session.lock.run(
+        () -> {
+          target.request = null;
+          if (target.state == AssignedPartition.State.CLOSED) {
+            session.commits.flush(); // A seek may be waiting for this request.
+          } else {
+            action.run();
+          }
+          session.changed.signalAll();
+        });
   }
 }

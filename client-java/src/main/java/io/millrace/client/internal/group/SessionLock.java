@@ -1,15 +1,15 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
-import java.util.concurrent.locks.Condition;
 import java.util.List;
+import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
-import io.millrace.client.internal.util.Ticks;
 
 /**
- * The reentrant lock that guards all state of one group member. Code that holds it must not block or
- * call the application, and uses {@link #defer} for anything that might.
+ * The reentrant lock that guards all state of one group member. Code that holds it must not block
+ * or call the application, and uses {@link #defer} for anything that might.
  */
 public final class SessionLock {
 

@@ -30,7 +30,9 @@ final class SubscribedTopics {
 
   /** Returns the names and globs to which {@link #excluded} does not apply. */
   List<String> topics() {
-    Stream<String> retryTopics = Stream.concat(config.topics().stream(), config.patterns().stream()).map(name -> name + retryInfix + "?");
+    Stream<String> retryTopics =
+        Stream.concat(config.topics().stream(), config.patterns().stream())
+            .map(name -> name + retryInfix + "?");
     return Stream.concat(config.topics().stream(), retryTopics).toList();
   }
 
@@ -43,7 +45,13 @@ final class SubscribedTopics {
     int last = topic.length() - 1;
     int baseLength = last - retryInfix.length();
     int stage = topic.charAt(last) - '0';
-    boolean isRetryTopic = baseLength > 0 && topic.startsWith(retryInfix, baseLength) && stage >= 1 && stage <= FailurePolicy.MAX_RETRY_TOPICS;
-    return isRetryTopic && !config.topics().contains(topic) ? new Origin(topic.substring(0, baseLength), stage) : new Origin(topic, 0);
+    boolean isRetryTopic =
+        baseLength > 0
+            && topic.startsWith(retryInfix, baseLength)
+            && stage >= 1
+            && stage <= FailurePolicy.MAX_RETRY_TOPICS;
+    return isRetryTopic && !config.topics().contains(topic)
+        ? new Origin(topic.substring(0, baseLength), stage)
+        : new Origin(topic, 0);
   }
 }

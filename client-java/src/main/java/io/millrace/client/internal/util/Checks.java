@@ -52,9 +52,12 @@ public final class Checks {
   }
 
   /** Checks both bounds of a duration and returns it. */
-public static Duration between(String name, Duration value, Duration min, Duration max) { millis(name, value, min.toMillis(), max.toMillis()); return value; }
+  public static Duration between(String name, Duration value, Duration min, Duration max) {
+    millis(name, value, min.toMillis(), max.toMillis());
+    return value;
+  }
 
-private static long toMillis(String name, Duration value) {
+  private static long toMillis(String name, Duration value) {
     return (notNull(name, value).compareTo(FOREVER) > 0 ? FOREVER : value).toMillis();
   }
 

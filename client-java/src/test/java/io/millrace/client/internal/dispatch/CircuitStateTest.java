@@ -1,11 +1,10 @@
 package io.millrace.client.internal.dispatch;
 
-import java.time.Duration;
-
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.internal.dispatch.CircuitState.State;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
@@ -13,7 +12,8 @@ class CircuitStateTest {
 
   private static final long OPEN_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-  private final CircuitState circuit = new CircuitState(new CircuitBreaker(10, 0.8, Duration.ofMillis(100), 2));
+  private final CircuitState circuit =
+      new CircuitState(new CircuitBreaker(10, 0.8, Duration.ofMillis(100), 2));
 
   private void call(boolean success, long now) {
     int phase = circuit.begin(now);

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.Set;
+import java.util.stream.IntStream;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
@@ -87,7 +88,8 @@ class KeyQueuesProperties {
         }
         default -> queues.remove(Item::stale);
       }
-      assertThat(added.keySet().stream().filter(k -> queues.isRunning(key(k))).count()).isEqualTo(running.size());
+      assertThat(IntStream.range(0, keys).filter(k -> queues.isRunning(key(k))).count())
+          .isEqualTo(running.size());
     }
     added.forEach(
         (k, count) -> {
@@ -97,7 +99,7 @@ class KeyQueuesProperties {
           }
           assertThat(handled.get(k)).isEqualTo(numbers);
         });
-    assertThat(added.keySet()).noneMatch(k -> queues.contains(key(k)));
+    assertThat(IntStream.range(0, keys)).noneMatch(k -> queues.contains(key(k)));
   }
 
   private static OrderingKey key(int k) {

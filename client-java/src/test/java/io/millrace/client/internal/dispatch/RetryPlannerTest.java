@@ -1,7 +1,5 @@
 package io.millrace.client.internal.dispatch;
 
-import java.time.Duration;
-
 import static io.millrace.client.consumer.FailureKind.PERMANENT;
 import static io.millrace.client.consumer.FailureKind.RETRYABLE;
 import static io.millrace.client.consumer.FailureKind.UNKNOWN;
@@ -15,7 +13,7 @@ import io.millrace.client.internal.dispatch.RetryPlanner.GiveUp;
 import io.millrace.client.internal.dispatch.RetryPlanner.Retry;
 import io.millrace.client.internal.dispatch.RetryPlanner.Step;
 import io.millrace.client.internal.dispatch.RetryPlanner.ToRetryTopic;
-import java.util.List;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
@@ -27,7 +25,10 @@ class RetryPlannerTest {
     return new RetryPlanner(policy, () -> 0.5, 0);
   }
 
-  private static FailurePolicy.Builder policy() { return FailurePolicy.builder().retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10)); }
+  private static FailurePolicy.Builder policy() {
+    return FailurePolicy.builder()
+        .retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10));
+  }
 
   private static Step millis(long millis) {
     return new Retry(TimeUnit.MILLISECONDS.toNanos(millis));
@@ -50,7 +51,9 @@ class RetryPlannerTest {
   void permanentFailureIsNotRetried() {
     assertThat(planner(FailurePolicy.builder().build()).nextStep(PERMANENT, 1, 0, 0))
         .isEqualTo(new GiveUp(Action.DEAD_LETTER));
-    assertThat(planner(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build()).nextStep(PERMANENT, 1, 0, 0))
+    assertThat(
+            planner(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build())
+                .nextStep(PERMANENT, 1, 0, 0))
         .isEqualTo(new GiveUp(Action.PAUSE_KEY));
   }
 
@@ -64,7 +67,8 @@ class RetryPlannerTest {
 
   @Test
   void backoffDoublesUpToTheMaximumWithJitter() {
-    FailurePolicy.Builder policy = policy().maxAttempts(1_000).backoff(Duration.ofMillis(100), Duration.ofMillis(1_500));
+    FailurePolicy.Builder policy =
+        policy().maxAttempts(1_000).backoff(Duration.ofMillis(100), Duration.ofMillis(1_500));
     RetryPlanner planner = planner(policy.retryBudget(0, 1_000).build());
     assertThat(planner.nextStep(RETRYABLE, 4, 0, 0)).isEqualTo(millis(800));
     assertThat(planner.nextStep(RETRYABLE, 5, 0, 0)).isEqualTo(millis(1_500));
@@ -81,7 +85,10 @@ class RetryPlannerTest {
   @Test
   void exhaustedBudgetUsesARetryTopicOrTheMaximumBackoff() {
     FailurePolicy.Builder policy =
-        policy().maxAttempts(5).backoff(Duration.ofMillis(100), Duration.ofSeconds(3)).retryBudget(0.5, 0);
+        policy()
+            .maxAttempts(5)
+            .backoff(Duration.ofMillis(100), Duration.ofSeconds(3))
+            .retryBudget(0.5, 0);
     RetryPlanner planner = planner(policy.build());
     for (int i = 0; i < 10; i++) {
       assertThat(planner.nextStep(RETRYABLE, 1, 0, 0)).isEqualTo(millis(100));
@@ -117,7 +124,6 @@ class RetryPlannerTest {
     assertThat(planner.classify(new RuntimeException(new RetryableFailureException("x"))))
         .isEqualTo(RETRYABLE);
     assertThat(planner.classify(new IllegalStateException())).isEqualTo(UNKNOWN);
-    
   }
 
   @Test
@@ -125,9 +131,11 @@ class RetryPlannerTest {
     RetryPlanner planner =
         planner(
             FailurePolicy.builder()
-                .classifier(f -> {
+                .classifier(
+                    f -> {
                       throw new IllegalStateException("broken");
-                    }).build());
+                    })
+                .build());
     RuntimeException failure = new RuntimeException("first");
     assertThat(planner.classify(failure)).isEqualTo(UNKNOWN);
     assertThat(failure.getSuppressed()).hasSize(1);
@@ -137,7 +145,13 @@ class RetryPlannerTest {
 
   @Test
   void usesTheConfiguredRetryTopicDelays() {
-    RetryPlanner planner = planner(FailurePolicy.builder().finalAction(Action.DROP).maxAttempts(3).retryTopics(Duration.ofMillis(7)).build());
+    RetryPlanner planner =
+        planner(
+            FailurePolicy.builder()
+                .finalAction(Action.DROP)
+                .maxAttempts(3)
+                .retryTopics(Duration.ofMillis(7))
+                .build());
     assertThat(planner.nextStep(RETRYABLE, 3, 0, 0)).isEqualTo(new ToRetryTopic(1, 7));
     assertThat(planner.nextStep(RETRYABLE, 3, 1, 0)).isEqualTo(new GiveUp(Action.DROP));
   }

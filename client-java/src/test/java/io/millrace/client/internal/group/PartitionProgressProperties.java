@@ -87,7 +87,7 @@ class PartitionProgressProperties {
       boolean toTheEnd) {
     PartitionProgress progress = new PartitionProgress(stored.processed, maxRanges);
     long committedVersion = progress.version();
-long sentVersion = committedVersion;
+    long sentVersion = committedVersion;
     Set<Long> storedBefore = new HashSet<>(stored.done);
     List<Long> open = new ArrayList<>();
     int steps = toTheEnd ? Integer.MAX_VALUE : random.nextInt(300);
@@ -114,14 +114,15 @@ long sentVersion = committedVersion;
           assertThat(progress.done(offset)).isTrue();
         }
       } else if (what == 2 && inFlight == null && progress.version() != committedVersion) {
-        inFlight = progress.current(); sentVersion = progress.version();
+        inFlight = progress.current();
+        sentVersion = progress.version();
       } else if (what == 3 && inFlight != null) {
         if (random.nextInt(4) == 0) {
           // The response is lost, so the commit may or may not be stored.
           if (random.nextBoolean()) {
             stored.store(inFlight);
           }
-          
+
         } else {
           stored.store(inFlight);
           committedVersion = sentVersion;

@@ -141,5 +141,4 @@ class PartitionProgressTest {
     assertThat(progress.done(0)).isTrue();
     assertThat(progress.done(0)).isFalse();
   }
-
 }
