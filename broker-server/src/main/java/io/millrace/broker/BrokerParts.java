@@ -178,7 +178,7 @@ final class BrokerParts {
                 MOST_WHEEL_TICK_MILLIS, RaftSettings.from(config).electionTimeoutMillis() / 10),
             TimeUnit.MILLISECONDS,
             WHEEL_SLOTS);
-    scheduler = new ThreadScheduler("cluster-" + id);
+    scheduler = new ThreadScheduler(executors, "cluster");
     BrokerAddresses addresses = new BrokerAddresses(config.get(BrokerConfig.CLUSTER_BROKERS));
 
     NetworkFaults faults = new NetworkFaults();
@@ -272,7 +272,7 @@ final class BrokerParts {
             environment,
             leaders,
             metadata);
-    groups = new GroupRuntime(id, metadataGroup);
+    groups = new GroupRuntime(executors, metadataGroup);
 
     transfers = new LeaderTransfers(id, partitions, replicas, others::canLead);
     LocalRaftGroups raftGroups =

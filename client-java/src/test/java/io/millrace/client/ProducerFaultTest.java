@@ -590,4 +590,22 @@ class ProducerFaultTest {
     }
     assertThat(stuck).isNotDone();
   }
+
+  @Test
+  void onlyPossiblyStoredBatchesAreMarkedAsRetries() {
+    Producer<byte[], byte[]> producer = singleBatches();
+    List<Fault> faults = List.of(Fault.rejectEach(ErrorCode.THROTTLED), new Fault.Drop(true));
+    onProduce(n -> n < faults.size() ? faults.get(n) : Fault.NONE);
+    long start = System.currentTimeMillis();
+    get(send(producer, 0, 1).get(0));
+
+    List<ProduceBatch> attempts =
+        cluster.seen(ApiKind.PRODUCE).stream()
+            .map(seen -> ((ProduceRequest) seen.request()).getBatches(0))
+            .toList();
+    assertThat(attempts).extracting(ProduceBatch::hasRetry).containsExactly(false, false, true);
+    assertThat(attempts.get(2).getRetry().getCreatedMillis())
+        .isBetween(start, System.currentTimeMillis());
+    assertThat(attempts.get(2).getRetry().getAgeMillis()).isPositive();
+  }
 }

@@ -82,11 +82,8 @@ public record GroupApis(
 
   private void heartbeat(RequestContext request, Responder responder) {
     GroupHeartbeatRequest header = request.header(GroupHeartbeatRequest.parser());
-    ErrorInfo error = Heartbeat.validate(header);
-    if (error != null) {
-      responder.respond(Errors.response(error));
-      return;
-    }
+    checkName(header.getGroup());
+    Heartbeat.validate(header);
     coordinator.heartbeat(Heartbeat.of(header, request.connection().remote()), responder::respond);
   }
 

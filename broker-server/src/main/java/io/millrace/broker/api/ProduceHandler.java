@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
@@ -12,6 +13,7 @@ import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResult;
+import io.millrace.protocol.message.RetryInfo;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
@@ -98,11 +100,7 @@ public final class ProduceHandler implements RequestHandler {
       String message = partition.id() + ": the request and its batch have different checksums";
       done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
     } else {
-      partition.append(
-          bytes,
-          batch.getExpectedTerm(),
-          batch.getResume(),
-          result -> done.accept(toResult(partition, result)));
+      partition.append(bytes, toOptions(batch), result -> done.accept(toResult(partition, result)));
     }
   }
 
@@ -127,5 +125,15 @@ public final class ProduceHandler implements RequestHandler {
 
   private static ProduceResult error(ErrorInfo error) {
     return ProduceResult.newBuilder().setError(error).setBaseOffset(-1).build();
+  }
+
+  private static AppendOptions toOptions(ProduceBatch batch) {
+    RetryInfo retry = batch.getRetry();
+    return new AppendOptions(
+        batch.getExpectedTerm(),
+        batch.getResume(),
+        batch.hasRetry()
+            ? new AppendOptions.Retry(retry.getAgeMillis(), retry.getCreatedMillis())
+            : null);
   }
 }

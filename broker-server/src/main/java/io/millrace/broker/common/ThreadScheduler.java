@@ -15,18 +15,8 @@ public final class ThreadScheduler implements Scheduler, AutoCloseable {
 
   private final ScheduledThreadPoolExecutor executor;
 
-  public ThreadScheduler(String threadName) {
-    executor =
-        new ScheduledThreadPoolExecutor(
-            1,
-            task -> {
-              Thread thread = new Thread(task, threadName);
-              thread.setDaemon(true);
-              return thread;
-            });
-    // Deadlines are cancelled far more often than they pass.
-    executor.setRemoveOnCancelPolicy(true);
-    executor.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
+  public ThreadScheduler(BrokerExecutors executors, String name) {
+    executor = executors.newScheduler(name, 1);
   }
 
   @Override
@@ -37,21 +27,11 @@ public final class ThreadScheduler implements Scheduler, AutoCloseable {
   @Override
   public Scheduled schedule(long delayMillis, Runnable task) {
     try {
-      Future<?> future =
-          executor.schedule(() -> run(task), Math.max(0, delayMillis), TimeUnit.MILLISECONDS);
+      Future<?> future = executor.schedule(task, Math.max(0, delayMillis), TimeUnit.MILLISECONDS);
       return () -> future.cancel(false);
     } catch (RejectedExecutionException e) {
       LOG.debug("Ignoring a task that was scheduled after shutdown");
       return NEVER;
-    }
-  }
-
-  private static void run(Runnable task) {
-    try {
-      task.run();
-    } catch (RuntimeException | Error e) {
-      // Also an Error can pass, such as a moment in which no thread can be started.
-      LOG.error("a timer task failed", e);
     }
   }
 

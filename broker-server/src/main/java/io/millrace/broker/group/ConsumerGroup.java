@@ -7,8 +7,11 @@ import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
 import io.millrace.broker.cluster.metadata.group.RemoveGroup;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -56,7 +59,7 @@ final class ConsumerGroup {
   private ConsumerGroupEntry entry;
 
   private ClusterTopics topics = ClusterTopics.NONE;
-  private final MemberSessions sessions = new MemberSessions();
+  private final Map<String, MemberSession> sessions = new TreeMap<>();
   private final PendingJoins joining;
   private final AdminOperation adminOperation = new AdminOperation();
   private final Map<String, List<RequestHandle>> leaving = new TreeMap<>();
@@ -85,15 +88,57 @@ final class ConsumerGroup {
     boolean same = entry == null ? now == null : now != null && now.epoch() == entry.epoch();
     if (!same) {
       entry = now;
-      sessions.removeOthers(entry, this::nonMemberError, effects);
+      removeFormerMembers(effects);
       if (entry != null) {
-        sessions.addNew(entry, joining, nowMillis);
+        for (MemberEntry member : entry.members().values()) {
+          sessions.computeIfAbsent(member.id(), id -> newSession(member, nowMillis));
+        }
       }
       leaving.entrySet().removeIf(left -> completeLeave(left.getKey(), left.getValue(), effects));
       expired.removeIf(member -> memberOrNull(member) == null);
       dirty |= !joining.isEmpty();
     }
     advance(nowMillis, effects);
+  }
+
+  private void removeFormerMembers(List<Effect> effects) {
+    for (String member : List.copyOf(sessions.keySet())) {
+      if (memberOrNull(member) == null) {
+        MemberSession session = sessions.remove(member);
+        if (session.isParked()) {
+          Message error = nonMemberError(member, session.last());
+          effects.add(new Effect.Respond(session.takeParked().handle(), error));
+        }
+      }
+    }
+  }
+
+  private MemberSession newSession(MemberEntry member, long nowMillis) {
+    PendingJoins.Waiting join = joining.remove(member.id());
+    if (join == null) {
+      return MemberSession.inherited(member, nowMillis);
+    }
+    MemberSession session = MemberSession.joined(nowMillis);
+    session.onHeartbeat(join.heartbeat(), nowMillis);
+    session.park(join.handle(), nowMillis + join.heartbeat().waitMillis());
+    return session;
+  }
+
+  /** Returns the possible owners of each partition. */
+  private Map<GroupPartition, Set<String>> holders(long nowMillis) {
+    Map<GroupPartition, Set<String>> holders = new HashMap<>();
+    for (MemberEntry member : entry.members().values()) {
+      MemberSession session = sessions.get(member.id());
+      session.trackRevocations(member, nowMillis);
+      for (GroupPartition partition : session.ownedPartitions(member, nowMillis).keySet()) {
+        holders.computeIfAbsent(partition, p -> new HashSet<>()).add(member.id());
+      }
+    }
+    return holders;
+  }
+
+  private Effect reject(RequestHandle handle, ErrorCode code, String text) {
+    return new Effect.Respond(handle, GroupResponses.error(code, "Group " + name + ": " + text));
   }
 
   private MemberEntry memberOrNull(String member) {
@@ -139,19 +184,11 @@ final class ConsumerGroup {
       leave(member, handle, effects);
     } else if (chars > MAX_SUBSCRIBED_CHARS) {
       effects.add(
-          new Effect.Respond(
+          reject(
               handle,
-              GroupResponses.error(
-                  ErrorCode.REJECTED,
-                  "group "
-                      + name
-                      + ": with member "
-                      + member
-                      + " the names and patterns of all subscriptions have "
-                      + chars
-                      + " characters, the limit is "
-                      + MAX_SUBSCRIBED_CHARS
-                      + ": subscribe by pattern")));
+              ErrorCode.REJECTED,
+              "subscriptions total %s characters, the limit is %s. Subscribe by pattern"
+                  .formatted(chars, MAX_SUBSCRIBED_CHARS)));
     } else if (joining.contains(member)) {
       joining.replace(heartbeat, handle, effects);
     } else if (memberOrNull(member) != null && !isLeaving(member)) {
@@ -210,16 +247,9 @@ final class ConsumerGroup {
       effects.add(
           new Effect.Respond(
               handle,
-              GroupResponses.error(
-                  ErrorCode.NOT_READY,
-                  "group " + name + " is being reset or deleted; join again in a moment")));
+              GroupResponses.error(ErrorCode.NOT_READY, "a reset or deletion is in progress")));
     } else if (members >= MAX_MEMBERS) {
-      effects.add(
-          new Effect.Respond(
-              handle,
-              GroupResponses.error(
-                  ErrorCode.REJECTED,
-                  "group " + name + " has " + members + " members, the limit is " + MAX_MEMBERS)));
+      effects.add(reject(handle, ErrorCode.REJECTED, "the member limit is " + MAX_MEMBERS));
     } else {
       joining.add(heartbeat, handle, effects);
       dirty = true;
@@ -237,11 +267,7 @@ final class ConsumerGroup {
     session.park(handle, nowMillis + heartbeat.waitMillis());
     if (older != null) {
       sendAssignment(
-          member,
-          session,
-          older.handle(),
-          assignment(member, sessions.holders(entry, nowMillis)),
-          effects);
+          member, session, older.handle(), assignment(member, holders(nowMillis)), effects);
     }
     MemberEntry reported = heartbeat.toMember(member.target(), member.releasing());
     dirty |= !reported.equals(member) || !heartbeat.rejected().isEmpty();
@@ -259,11 +285,7 @@ final class ConsumerGroup {
       members.addAll(entry.members().keySet());
     }
     if (adminOperation.request() != null) {
-      effects.add(
-          new Effect.Respond(
-              handle,
-              GroupResponses.error(
-                  ErrorCode.NOT_READY, "group " + name + " is being reset or deleted already")));
+      effects.add(reject(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
     } else if (!members.isEmpty() && !force) {
       effects.add(new Effect.Respond(handle, GroupResponses.active(name, members)));
     } else {
@@ -313,7 +335,7 @@ final class ConsumerGroup {
   private void advance(long nowMillis, List<Effect> effects) {
     lastAdvanceMillis = nowMillis;
     if (entry != null) {
-      Map<GroupPartition, Set<String>> holders = sessions.holders(entry, nowMillis);
+      Map<GroupPartition, Set<String>> holders = holders(nowMillis);
       for (MemberEntry member : entry.members().values()) {
         MemberSession session = sessions.get(member.id());
         if (session.isParked()) {
@@ -335,16 +357,16 @@ final class ConsumerGroup {
       RequestHandle handle,
       Assignment assignment,
       List<Effect> effects) {
-    long revision = session.onAssignmentSent(assignment, revisions);
-    effects.add(
-        new Effect.Respond(
-            handle,
-            GroupResponses.assignment(
-                entry,
-                assignment,
-                revision,
-                session.last().heartbeatMillis(),
-                member.sessionMillis())));
+    Message response =
+        GroupHeartbeatResponse.newBuilder()
+            .setEpoch(entry.epoch())
+            .setRevision(session.onAssignmentSent(assignment, revisions))
+            .addAllAssigned(assignment.assigned())
+            .addAllPending(assignment.pending())
+            .setHeartbeatMillis(session.last().heartbeatMillis())
+            .setSessionTimeoutMillis(member.sessionMillis())
+            .build();
+    effects.add(new Effect.Respond(handle, response));
   }
 
   /**
@@ -430,7 +452,12 @@ final class ConsumerGroup {
 
   /** Fails all waiting requests because this broker is no longer the coordinator. */
   void end(ErrorCode code, String text, List<Effect> effects) {
-    List<RequestHandle> handles = sessions.takeParked();
+    List<RequestHandle> handles = new ArrayList<>();
+    for (MemberSession session : sessions.values()) {
+      if (session.isParked()) {
+        handles.add(session.takeParked().handle());
+      }
+    }
     leaving.values().forEach(handles::addAll);
     leaving.clear();
     adminOperation.end(code, text, inFlight != null, effects);
@@ -453,7 +480,7 @@ final class ConsumerGroup {
   }
 
   Assignment assignmentOf(MemberEntry member, long nowMillis) {
-    return assignment(member, sessions.holders(entry, nowMillis));
+    return assignment(member, holders(nowMillis));
   }
 
   String name() {

@@ -9,6 +9,8 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.common.ErrorCode;
@@ -38,9 +40,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private static final Logger LOG = LoggerFactory.getLogger(GroupRuntime.class);
 
   /** The minimum delay before a tick, so that nearby timeouts share one wake-up. */
-  static final long LEAST_PAUSE_MILLIS = 50;
+  static final long MIN_TICK_DELAY_MILLIS = 50;
 
-  private record Call(Consumer<Message> answer) implements RequestHandle {}
+  private record Call(Consumer<Message> callback) implements RequestHandle {}
 
   private interface Step {
     List<Effect> run(GroupCoordinator.View view, long nowMillis);
@@ -50,8 +52,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private final MetadataGroup group;
   private final GroupCoordinator coordinator = new GroupCoordinator();
   private final Scheduler scheduler;
-  private final Runnable endThread;
-  private final AtomicBoolean looking = new AtomicBoolean();
+  private final Runnable stopScheduler;
+  private final AtomicBoolean refreshQueued = new AtomicBoolean();
   private final Object submitLock = new Object();
   // Guarded by submitLock.
   private boolean closed;
@@ -63,8 +65,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private MetadataState seen;
   private GroupCoordinator.View view;
 
-  public GroupRuntime(int localBrokerId, MetadataGroup group) {
-    this(localBrokerId, group, new ThreadScheduler("groups-" + localBrokerId));
+  public GroupRuntime(BrokerExecutors executors, MetadataGroup group) {
+    this(executors.brokerId(), group, new ThreadScheduler(executors, "groups"));
   }
 
   private GroupRuntime(int localBrokerId, MetadataGroup group, ThreadScheduler thread) {
@@ -74,13 +76,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   /**
    * Creates a runtime on a dedicated scheduler.
    *
-   * @param endThread stops the scheduler after the last step
+   * @param stopScheduler stops the scheduler after the last step
    */
-  GroupRuntime(int localBrokerId, MetadataGroup group, Scheduler scheduler, Runnable endThread) {
+  GroupRuntime(
+      int localBrokerId, MetadataGroup group, Scheduler scheduler, Runnable stopScheduler) {
     self = localBrokerId;
     this.group = group;
     this.scheduler = scheduler;
-    this.endThread = endThread;
+    this.stopScheduler = stopScheduler;
   }
 
   public void start() {
@@ -88,61 +91,61 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     metadataChanged();
   }
 
-  public void heartbeat(Heartbeat heartbeat, Consumer<Message> answer) {
-    submit(answer, (now, at) -> coordinator.heartbeat(now, heartbeat, new Call(answer), at));
+  public void heartbeat(Heartbeat heartbeat, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.heartbeat(now, heartbeat, new Call(callback), at));
   }
 
-  public void describe(String name, Consumer<Message> answer) {
-    submit(answer, (now, at) -> coordinator.describe(now, name, new Call(answer), at));
+  public void describe(String name, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.describe(now, name, new Call(callback), at));
   }
 
-  public void reset(GroupResetRequest request, Consumer<Message> answer) {
-    submit(answer, (now, at) -> coordinator.reset(now, request, new Call(answer), at));
+  public void reset(GroupResetRequest request, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.reset(now, request, new Call(callback), at));
   }
 
-  public void delete(GroupDeleteRequest request, Consumer<Message> answer) {
-    submit(answer, (now, at) -> coordinator.delete(now, request, new Call(answer), at));
+  public void delete(GroupDeleteRequest request, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.delete(now, request, new Call(callback), at));
   }
 
   /** Passes all groups to the callback, or null if this broker is not the coordinator. */
-  public void list(Consumer<List<GroupListing>> answer) {
-    boolean taken =
+  public void list(Consumer<List<GroupListing>> callback) {
+    boolean accepted =
         execute(
             () -> {
-              look();
+              refresh();
               if (leadingTerm == 0) {
-                answer.accept(null);
+                callback.accept(null);
                 return;
               }
               List<Effect> effects = new ArrayList<>();
               List<GroupListing> all = coordinator.list(view(), nowMillis(), effects);
               perform(effects);
-              answer.accept(all);
+              callback.accept(all);
             });
-    if (!taken) {
-      answer.accept(null);
+    if (!accepted) {
+      callback.accept(null);
     }
   }
 
-  private void submit(Consumer<Message> answer, Step step) {
-    boolean taken =
+  private void submit(Consumer<Message> callback, Step step) {
+    boolean accepted =
         execute(
             () -> {
-              look();
-              ErrorInfo refusal = refusal();
-              if (refusal != null) {
-                answer.accept(Errors.response(refusal));
+              refresh();
+              ErrorInfo coordinatorError = coordinatorError();
+              if (coordinatorError != null) {
+                callback.accept(Errors.response(coordinatorError));
               } else {
                 perform(step.run(view(), nowMillis()));
               }
             });
-    if (!taken) {
-      answer.accept(
+    if (!accepted) {
+      callback.accept(
           Errors.response(Errors.info(ErrorCode.SHUTTING_DOWN, "The broker is shutting down")));
     }
   }
 
-  private ErrorInfo refusal() {
+  private ErrorInfo coordinatorError() {
     if (leadingTerm == 0) {
       int leader = group.leader();
       BrokerEntry broker = group.state().broker(leader);
@@ -185,17 +188,17 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   @Override
   public void metadataChanged() {
-    if (looking.compareAndSet(false, true)) {
+    if (refreshQueued.compareAndSet(false, true)) {
       execute(
           () -> {
-            looking.set(false);
-            look();
+            refreshQueued.set(false);
+            refresh();
           });
     }
   }
 
   /** Passes leadership and metadata changes to the coordinator. */
-  private void look() {
+  private void refresh() {
     long term = group.readyTerm();
     if (term != leadingTerm) {
       boolean led = leadingTerm != 0;
@@ -214,7 +217,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private void tick() {
     nextTick = null;
     tickMillis = GroupCoordinator.NEVER;
-    look();
+    refresh();
     if (leadingTerm != 0) {
       perform(coordinator.tick(view(), nowMillis()));
     }
@@ -238,8 +241,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   private void perform(List<Effect> effects) {
     for (Effect effect : effects) {
-      if (effect instanceof Effect.Respond answer) {
-        give(((Call) answer.handle()).answer, answer.response());
+      if (effect instanceof Effect.Respond callback) {
+        respond(((Call) callback.handle()).callback, callback.response());
       } else if (effect instanceof Effect.ProposeUpdate update) {
         propose(
             update.group(), MetadataCommand.newBuilder().setUpdateGroup(update.command()).build());
@@ -252,7 +255,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   }
 
   /** Isolates a failing callback, so that the remaining effects are still performed. */
-  private static void give(Consumer<Message> receiver, Message response) {
+  private static void respond(Consumer<Message> receiver, Message response) {
     try {
       receiver.accept(response);
     } catch (RuntimeException e) {
@@ -277,6 +280,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
         .propose(command, term)
         .whenComplete(
             (outcome, failure) -> {
+              FatalErrorHandler.reportIfError(failure);
               ProposalResult end =
                   failure != null
                       ? ProposalResult.failed(
@@ -305,7 +309,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   }
 
   private void proposalEnded(long term, String name, ProposalResult end) {
-    look();
+    refresh();
     // The sessions of an earlier term no longer exist.
     if (term == leadingTerm) {
       perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
@@ -348,7 +352,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       return;
     }
     long now = nowMillis();
-    long at = Math.max(dueMillis, now + LEAST_PAUSE_MILLIS);
+    long at = Math.max(dueMillis, now + MIN_TICK_DELAY_MILLIS);
     if (at < tickMillis) {
       cancelTick();
       tickMillis = at;
@@ -383,7 +387,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       perform(coordinator.stopped());
       cancelTick();
     } finally {
-      endThread.run();
+      stopScheduler.run();
     }
   }
 }

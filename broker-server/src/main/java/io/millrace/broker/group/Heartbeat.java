@@ -3,15 +3,16 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.RejectedClaim;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -53,111 +54,53 @@ public record Heartbeat(
   /** Limits the long poll, so that a session cannot expire while its heartbeat waits. */
   private static final int HEARTBEATS_PER_SESSION = 3;
 
-  /** Why a heartbeat is refused; null = it is fine. */
-  public static ErrorInfo validate(GroupHeartbeatRequest request) {
-    String name = GroupNames.validate(request.getGroup());
-    if (name != null) {
-      return Errors.info(ErrorCode.INVALID_GROUP_NAME, name);
-    }
+  /** Throws {@link MillraceException} if a field is invalid. The caller checks the group name. */
+  public static void validate(GroupHeartbeatRequest request) {
     if (request.getKind() == HeartbeatKind.UNRECOGNIZED) {
-      return malformed("heartbeat of unknown kind " + request.getKindValue());
-    }
-    if (tooLong(request.getMember()) || request.getMember().isEmpty()) {
-      return malformed(
-          "member id of "
-              + request.getMember().length()
-              + " characters; it must have 1 to "
-              + GroupNames.MAX_CHARS);
-    }
-    if (tooLong(request.getInstance())) {
-      return malformed(
-          "instance id of "
-              + request.getInstance().length()
-              + " characters; it must have at most "
-              + GroupNames.MAX_CHARS);
+      throw new MillraceException(
+          ErrorCode.MALFORMED_REQUEST, "Unknown heartbeat kind " + request.getKindValue());
     }
     int session = request.getSessionTimeoutMillis();
     if (session != 0 && (session < MIN_SESSION_MILLIS || session > MAX_SESSION_MILLIS)) {
-      return Errors.info(
+      throw new MillraceException(
           ErrorCode.INVALID_SETTING,
-          "session timeout is "
-              + session
-              + " ms; it must be "
-              + MIN_SESSION_MILLIS
-              + " to "
-              + MAX_SESSION_MILLIS);
-    }
-    if (request.getMaxWaitMillis() < 0 || request.getReleaseTimeoutMillis() < 0) {
-      return malformed(
-          "max_wait_millis is "
-              + request.getMaxWaitMillis()
-              + " and release_timeout_millis "
-              + request.getReleaseTimeoutMillis()
-              + "; they must not be negative");
+          "Session timeout is %s ms; it must be %s to %s"
+              .formatted(session, MIN_SESSION_MILLIS, MAX_SESSION_MILLIS));
     }
     if (Assignor.named(request.getAssignor()) == null) {
-      return Errors.info(
+      throw new MillraceException(
           ErrorCode.INVALID_SETTING,
-          "assignor is '" + request.getAssignor() + "'; it must be sticky, range or uniform");
+          "Unknown assignor '" + request.getAssignor() + "'. Use sticky, range or uniform");
     }
-    return validateSizes(request);
-  }
-
-  private static ErrorInfo validateSizes(GroupHeartbeatRequest request) {
-    int topics = request.getTopicsCount() + request.getPatternsCount() + request.getExcludedCount();
-    if (topics > MAX_TOPICS) {
-      return malformed("subscription of " + topics + " names and patterns; at most " + MAX_TOPICS);
+    checkRange("Member id length", request.getMember().length(), 1, GroupNames.MAX_CHARS);
+    checkRange("Instance id length", request.getInstance().length(), 0, GroupNames.MAX_CHARS);
+    checkRange("max_wait_millis", request.getMaxWaitMillis(), 0, Integer.MAX_VALUE);
+    checkRange("release_timeout_millis", request.getReleaseTimeoutMillis(), 0, Integer.MAX_VALUE);
+    List<String> names = new ArrayList<>(request.getTopicsList());
+    names.addAll(request.getPatternsList());
+    names.addAll(request.getExcludedList());
+    checkRange("Number of topics and patterns", names.size(), 0, MAX_TOPICS);
+    for (String name : names) {
+      checkRange("Topic name or pattern length", name.length(), 0, GroupNames.MAX_CHARS);
     }
-    boolean anyTooLong =
-        request.getTopicsList().stream().anyMatch(Heartbeat::tooLong)
-            || request.getPatternsList().stream().anyMatch(Heartbeat::tooLong)
-            || request.getExcludedList().stream().anyMatch(Heartbeat::tooLong);
-    if (anyTooLong) {
-      return malformed(
-          "a name or pattern of a subscription is longer than "
-              + GroupNames.MAX_CHARS
-              + " characters");
-    }
-    if (request.getHeldCount() > MAX_HELD || request.getRejectedCount() > MAX_HELD) {
-      return malformed(
-          "heartbeat with "
-              + request.getHeldCount()
-              + " held partitions and "
-              + request.getRejectedCount()
-              + " refused claims; at most "
-              + MAX_HELD);
-    }
-    boolean longNote =
-        request.getNotesCount() > MAX_NOTES
-            || request.getNotesList().stream()
-                .anyMatch(
-                    note ->
-                        note.getText().length() > MAX_NOTE_CHARS
-                            || note.getKey().size() > MAX_NOTE_CHARS);
-    if (longNote) {
-      return malformed(
-          "heartbeat with "
-              + request.getNotesCount()
-              + " notes; at most "
-              + MAX_NOTES
-              + ", with texts and keys of at most "
-              + MAX_NOTE_CHARS);
+    checkRange("Number of held partitions", request.getHeldCount(), 0, MAX_HELD);
+    checkRange("Number of rejected claims", request.getRejectedCount(), 0, MAX_HELD);
+    checkRange("Number of notes", request.getNotesCount(), 0, MAX_NOTES);
+    for (MemberNote note : request.getNotesList()) {
+      checkRange("Note length", note.getText().length(), 0, MAX_NOTE_CHARS);
+      checkRange("Note key length", note.getKey().size(), 0, MAX_NOTE_CHARS);
     }
     for (HeldPartition held : request.getHeldList()) {
-      if (GroupPartition.topicId(held.getTopicId()) == null) {
-        return malformed(
-            "a held partition's topic id has " + held.getTopicId().size() + " bytes, not 16");
-      }
+      checkRange("Topic id length", held.getTopicId().size(), 16, 16);
     }
-    return null;
   }
 
-  private static boolean tooLong(String name) {
-    return name.length() > GroupNames.MAX_CHARS;
-  }
-
-  private static ErrorInfo malformed(String text) {
-    return Errors.info(ErrorCode.MALFORMED_REQUEST, text);
+  private static void checkRange(String field, int value, int min, int max) {
+    if (value < min || value > max) {
+      throw new MillraceException(
+          ErrorCode.MALFORMED_REQUEST,
+          field + " is " + value + "; it must be " + min + " to " + max);
+    }
   }
 
   /** Converts a request that has passed {@link #validate}. */
@@ -169,12 +112,12 @@ public record Heartbeat(
     NavigableMap<GroupPartition, Long> held = new TreeMap<>();
     for (HeldPartition each : request.getHeldList()) {
       held.put(
-          new GroupPartition(GroupPartition.topicId(each.getTopicId()), each.getPartition()),
+          new GroupPartition(PartitionId.fromBytes(each.getTopicId()), each.getPartition()),
           each.getClaimEpoch());
     }
     Map<GroupPartition, Long> rejected = new TreeMap<>();
     for (RejectedClaim each : request.getRejectedList()) {
-      UUID topicId = GroupPartition.topicId(each.getTopicId());
+      UUID topicId = PartitionId.fromBytes(each.getTopicId());
       if (topicId != null) {
         rejected.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());
       }

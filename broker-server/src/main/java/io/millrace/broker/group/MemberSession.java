@@ -2,6 +2,7 @@ package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.partition.PartitionId;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.HashMap;
 import java.util.Map;
@@ -29,7 +30,7 @@ final class MemberSession {
   /** The revision of the last response, or 0. */
   private long revision;
 
-  private long sentHash;
+  private Assignment lastSent;
   private Parked parked;
 
   /** Creates the session of a member that joined through this coordinator. */
@@ -71,7 +72,7 @@ final class MemberSession {
   boolean isDue(Assignment assignment, long nowMillis) {
     return parked != null
         && (parked.revision != revision
-            || sentHash != assignment.hash()
+            || !assignment.equals(lastSent)
             || !offered.isEmpty()
             || nowMillis >= parked.untilMillis);
   }
@@ -105,14 +106,13 @@ final class MemberSession {
    *     heartbeat could appear to acknowledge the assignments in between.
    */
   long onAssignmentSent(Assignment assignment, LongSupplier next) {
-    if (revision == 0 || sentHash != assignment.hash()) {
+    if (revision == 0 || !assignment.equals(lastSent)) {
       revision = next.getAsLong();
-      sentHash = assignment.hash();
+      lastSent = assignment;
     }
     for (AssignedPartition assigned : assignment.assigned()) {
       offered.put(
-          new GroupPartition(
-              GroupPartition.topicId(assigned.getTopicId()), assigned.getPartition()),
+          new GroupPartition(PartitionId.fromBytes(assigned.getTopicId()), assigned.getPartition()),
           assigned.getClaimEpoch());
     }
     return revision;

@@ -4,11 +4,10 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
-import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.HashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -124,15 +123,11 @@ final class NextEntry {
     if (input.members.isEmpty()) {
       return input.current == null ? List.of() : input.current.subscriptions();
     }
-    LinkedHashSet<Subscription> distinct = new LinkedHashSet<>();
-    new TreeMap<>(byId(input.members)).values().forEach(m -> distinct.add(m.subscription()));
-    return new ArrayList<>(distinct);
-  }
-
-  private static Map<String, MemberEntry> byId(Collection<MemberEntry> members) {
-    Map<String, MemberEntry> byId = new HashMap<>();
-    members.forEach(member -> byId.put(member.id(), member));
-    return byId;
+    return input.members.stream()
+        .sorted(Comparator.comparing(MemberEntry::id))
+        .map(MemberEntry::subscription)
+        .distinct()
+        .toList();
   }
 
   /** Returns whether the states differ in more than the partitions that are being released. */

@@ -46,23 +46,13 @@ final class PendingJoins {
   /** Adds a join, and fences an earlier one with the same instance id. */
   void add(Heartbeat newest, RequestHandle handle, List<Effect> out) {
     waiting.put(newest.member(), new Waiting(newest, handle));
-    if (newest.instance().isEmpty()) {
-      return;
+    for (Waiting other : List.copyOf(waiting.values())) {
+      String instance = other.heartbeat.instance();
+      if (!instance.isEmpty() && instance.equals(newest.instance()) && other.heartbeat != newest) {
+        waiting.remove(other.heartbeat.member());
+        out.add(new Effect.Respond(other.handle, GroupResponses.memberFenced(group, instance)));
+      }
     }
-    waiting
-        .values()
-        .removeIf(
-            each -> {
-              boolean older =
-                  each.heartbeat.instance().equals(newest.instance())
-                      && !each.heartbeat.member().equals(newest.member());
-              if (older) {
-                out.add(
-                    new Effect.Respond(
-                        each.handle, GroupResponses.memberFenced(group, newest.instance())));
-              }
-              return older;
-            });
   }
 
   /** Replaces a waiting member's heartbeat and responds to the older one. */

@@ -17,14 +17,9 @@ final class LogClock {
   /** Log time is that exact: a TIME entry precedes the first batch after so long. */
   static final long INTERVAL_MILLIS = 1000;
 
-  private final long producerExpiryMillis;
   private long applied;
   private long proposed;
   private boolean expiryProposed;
-
-  LogClock(long producerExpiryMillis) {
-    this.producerExpiryMillis = producerExpiryMillis;
-  }
 
   /** Log time of the last applied entry. */
   long applied() {
@@ -39,8 +34,8 @@ final class LogClock {
     return now - Math.max(applied, proposed) >= INTERVAL_MILLIS;
   }
 
-  boolean expiryDue(long now, long oldestProducerLogTime) {
-    return !expiryProposed && oldestProducerLogTime < now - producerExpiryMillis;
+  boolean expiryDue(long cutoff, long oldestProducerLogTime) {
+    return !expiryProposed && oldestProducerLogTime < cutoff;
   }
 
   ByteBuffer timeEntry(long now) {
@@ -48,12 +43,10 @@ final class LogClock {
         ControlType.TIME, TimeEntry.newBuilder().setLogTimeMillis(now).build());
   }
 
-  ByteBuffer expiryEntry(long now) {
+  ByteBuffer expiryEntry(long cutoff) {
     return ControlBatch.encode(
         ControlType.PRODUCER_EXPIRE,
-        ProducerExpireEntry.newBuilder()
-            .setIdleSinceBeforeMillis(now - producerExpiryMillis)
-            .build());
+        ProducerExpireEntry.newBuilder().setIdleSinceBeforeMillis(cutoff).build());
   }
 
   void timeProposed(long logTime) {

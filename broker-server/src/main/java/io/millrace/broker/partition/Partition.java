@@ -111,12 +111,9 @@ public final class Partition implements ReplicaStateMachine {
    * Appends a record batch and acknowledges it once a majority of replicas has stored it.
    *
    * @param batch a heap buffer with exactly one batch; the partition takes ownership of it
-   * @param expectedTerm the required leader term, or 0 for any
-   * @param resume true if the producer has no other unresolved batch here and may skip sequences
    */
-  public void append(
-      ByteBuffer batch, long expectedTerm, boolean resume, Consumer<AppendResult> done) {
-    sequencer.append(batch, expectedTerm, resume, done);
+  public void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
+    sequencer.append(batch, options, done);
   }
 
   /**

@@ -31,6 +31,8 @@ public record PartitionSettings(
   public static final long DEFAULT_PRODUCER_EXPIRY_MILLIS = 24 * 60 * 60 * 1000L;
   public static final int DEFAULT_MAX_PRODUCERS = 100_000;
 
+  private static final long EARLY_PRODUCER_EXPIRY_MILLIS = 60 * 60 * 1000L;
+
   /** A batch may need a TIME and a PRODUCER_EXPIRE entry in front of it. */
   static final int MIN_PENDING_ENTRIES = 3;
 
@@ -47,5 +49,15 @@ public record PartitionSettings(
         DEFAULT_PRODUCER_EXPIRY_MILLIS,
         DEFAULT_MAX_PRODUCERS,
         maxPartitionBytes);
+  }
+
+  /**
+   * Returns how long a producer may stay idle. Once the table is half full, producers expire after
+   * an hour, so that short-lived ones cannot fill it. See docs/decisions/0011-producer-expiry.md.
+   */
+  long producerIdleMillis(int producerCount) {
+    return producerCount > maxProducers / 2
+        ? Math.min(producerExpiryMillis, EARLY_PRODUCER_EXPIRY_MILLIS)
+        : producerExpiryMillis;
   }
 }

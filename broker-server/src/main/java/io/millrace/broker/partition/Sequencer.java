@@ -87,12 +87,12 @@ final class Sequencer {
     this.counters = environment.counters();
     this.raft = raft;
     this.producers = producers;
-    this.logClock = new LogClock(settings.producerExpiryMillis());
+    this.logClock = new LogClock();
     this.inFlight = new InFlightProposals(id, settings, environment, raft, storedBytes);
   }
 
   /** Implements {@link Partition#append}. */
-  void append(ByteBuffer batch, long expectedTerm, boolean resume, Consumer<AppendResult> done) {
+  void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     // Validation reads the whole batch, so it runs outside the locks and only on the leader.
     PartitionError error = state == State.TRANSFERRING ? null : checkState(0);
     if (error == null) {
@@ -101,7 +101,7 @@ final class Sequencer {
     if (error != null) {
       Callbacks.run(done, rejected(error));
     } else {
-      proposeInOrder(proposals -> admit(batch, expectedTerm, resume, done, proposals), done);
+      proposeInOrder(proposals -> admit(batch, options, done, proposals), done);
     }
   }
 
@@ -129,7 +129,8 @@ final class Sequencer {
   void moveLogStart(long logStartOffset, Consumer<PartitionError> done) {
     ByteBuffer entry =
         ControlBatch.encode(
-            ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(logStartOffset).build());
+            ControlType.LOG_START,
+            LogStartEntry.newBuilder().setLogStartOffset(logStartOffset).build());
     command(entry, true, null, done);
   }
 
@@ -202,14 +203,15 @@ final class Sequencer {
    */
   private AppendResult admit(
       ByteBuffer batch,
-      long expectedTerm,
-      boolean resume,
+      AppendOptions options,
       Consumer<AppendResult> done,
       List<Proposal> proposals) {
     BatchId batchId = BatchId.of(batch, batch.position());
-    PartitionError error = checkState(expectedTerm);
+    PartitionError error = checkState(options.expectedTerm());
     if (error == null && batchId != null) {
-      Decision<Proposal.OfRecords> decision = producers.decide(batchId, resume);
+      Decision<Proposal.OfRecords> decision =
+          producers.decide(
+              batchId, options.resume(), options.maybeStoredSince(environment.clock().millis()));
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
         counters.increment(Counter.DUPLICATES_ACKNOWLEDGED);
         return AppendResult.ack(stored.baseOffset(), stored.term(), true);
@@ -265,14 +267,16 @@ final class Sequencer {
 
   /** While too many are remembered every batch may be refused, and none brings the expiry along. */
   private void expireIdleProducers(List<Proposal> proposals) {
-    boolean due = logClock.expiryDue(nowForAge(), producers.oldestLogTime());
+    boolean due = logClock.expiryDue(expiryCutoff(), producers.oldestLogTime());
     if (due && inFlight.admit(0) == null) {
       addControlEntries(proposals);
     }
   }
 
-  private long nowForAge() {
-    return environment.clock().millisForAge(settings.producerExpiryMillis());
+  /** Returns the log time before which idle producers expire. */
+  private long expiryCutoff() {
+    long idleMillis = settings.producerIdleMillis(producers.size());
+    return environment.clock().millisForAge(idleMillis) - idleMillis;
   }
 
   private void addControlEntries(List<Proposal> proposals) {
@@ -283,9 +287,9 @@ final class Sequencer {
     proposals.add(new Proposal.OfControl(this, logClock.timeEntry(now), leaderTerm));
     logClock.timeProposed(now);
     counters.increment(Counter.TIME_ENTRIES_PROPOSED);
-    long nowForAge = nowForAge();
-    if (logClock.expiryDue(nowForAge, producers.oldestLogTime())) {
-      proposals.add(new Proposal.OfControl(this, logClock.expiryEntry(nowForAge), leaderTerm));
+    long cutoff = expiryCutoff();
+    if (logClock.expiryDue(cutoff, producers.oldestLogTime())) {
+      proposals.add(new Proposal.OfControl(this, logClock.expiryEntry(cutoff), leaderTerm));
       logClock.expiryProposed();
     }
   }

@@ -97,6 +97,7 @@ public final class PartitionState<H> {
         .setLogStartOffset(logStartOffset)
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
+        .setProducersExpiredBeforeMillis(producers.expiredBefore())
         .addAllGroups(groups.toImage())
         .build()
         .toByteString();
@@ -121,7 +122,7 @@ public final class PartitionState<H> {
     nextOffset = image.getNextOffset();
     logStartOffset = image.getLogStartOffset();
     logTime = image.getLogTimeMillis();
-    producers.restore(image.getProducersList());
+    producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
   }
 }

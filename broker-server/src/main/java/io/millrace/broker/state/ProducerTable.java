@@ -26,17 +26,26 @@ import java.util.List;
  */
 public final class ProducerTable<H> {
 
+  /** Allows for the granularity of log time and for clock differences between leaders. */
+  private static final long CLOCK_MARGIN_MILLIS = 10 * 60 * 1000L;
+
   private final CommittedProducers committed = new CommittedProducers();
   private final PendingProducers<H> pendingProducers = new PendingProducers<>();
   private final int maxProducers;
+  private long expiredBefore;
 
   /** Creates a table that throttles new producers while it has {@code maxProducers} entries. */
   public ProducerTable(int maxProducers) {
     this.maxProducers = maxProducers;
   }
 
-  /** Checks a batch without changing state. The caller then records its acceptance or rejection. */
-  public Decision<H> decide(BatchId id, boolean resume) {
+  /**
+   * Checks a batch without changing state. The caller then records its acceptance or rejection.
+   *
+   * @param maybeStoredSince the earliest time at which an earlier attempt may have stored the
+   *     batch, or {@code Long.MAX_VALUE} if none can have
+   */
+  public Decision<H> decide(BatchId id, boolean resume, long maybeStoredSince) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
     PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
     if (producer != null && id.epoch() < producer.epoch()) {
@@ -62,6 +71,11 @@ public final class ProducerTable<H> {
           id + ": sequence " + state.blockedAt() + " was rejected and must be retried first");
     }
     int last = lastSequence(id, window, state);
+    if (last == Sequences.NONE && maybeStoredSince < expiredBefore + CLOCK_MARGIN_MILLIS) {
+      return reject(
+          ErrorCode.SEQUENCE_BELOW_WINDOW,
+          id + ": the producer may have expired since the first attempt; the outcome is unknown");
+    }
     return last == Sequences.NONE
         ? decideUnknown(id, resume, producer != null)
         : decideKnown(id, resume, Sequences.next(last));
@@ -186,7 +200,13 @@ public final class ProducerTable<H> {
 
   /** Removes the producers whose last batch is older than a log time, and returns their number. */
   public int expire(long idleSinceBefore) {
+    expiredBefore = Math.max(expiredBefore, idleSinceBefore);
     return committed.expire(idleSinceBefore);
+  }
+
+  /** Returns the highest log time that was passed to {@link #expire}, or 0. */
+  long expiredBefore() {
+    return expiredBefore;
   }
 
   /** Returns the last log time of the longest-idle producer, or {@code Long.MAX_VALUE}. */
@@ -207,7 +227,8 @@ public final class ProducerTable<H> {
     return committed.toImage();
   }
 
-  public void restore(List<ProducerImage> images) {
+  public void restore(List<ProducerImage> images, long expiredBefore) {
+    this.expiredBefore = expiredBefore;
     committed.restore(images);
   }
 }

@@ -88,7 +88,7 @@ class DataPathTest {
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
   private final PartitionCounters counters = new PartitionCounters();
   private final ByteBudget fetchBudget = new ByteBudget(64 << 20);
-  private final ThreadScheduler scheduler = new ThreadScheduler("fetch-timer");
+  private final ThreadScheduler scheduler = new ThreadScheduler(TestExecutors.of(1), "fetch-timer");
   private final List<String> faults = new ArrayList<>();
   private PartitionLog log;
   private SoloRaft raft;

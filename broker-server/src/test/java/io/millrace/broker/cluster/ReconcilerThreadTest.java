@@ -102,7 +102,7 @@ class ReconcilerThreadTest {
   void theRealSchedulerRunsTasksInTimeAndNoneAfterClose() throws InterruptedException {
     CountDownLatch ran = new CountDownLatch(1);
     CountDownLatch never = new CountDownLatch(1);
-    ThreadScheduler scheduler = new ThreadScheduler("scheduler-test");
+    ThreadScheduler scheduler = new ThreadScheduler(TestExecutors.of(1), "scheduler-test");
     long begin = scheduler.nowMillis();
     scheduler.schedule(
         1,

@@ -157,7 +157,7 @@ class GroupCoordinatorTest {
   }
 
   private Call send(GroupHeartbeatRequest.Builder request) {
-    assertThat(Heartbeat.validate(request.build())).isNull();
+    Heartbeat.validate(request.build());
     Call call = new Call();
     perform(coordinator.heartbeat(view, Heartbeat.of(request.build(), "1.2.3.4"), call, now));
     return call;

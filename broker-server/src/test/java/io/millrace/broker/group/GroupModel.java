@@ -179,9 +179,7 @@ final class GroupModel {
   }
 
   void heartbeat(GroupHeartbeatRequest request, RequestHandle handle) {
-    if (Heartbeat.validate(request) != null) {
-      throw new AssertionError(Heartbeat.validate(request));
-    }
+    Heartbeat.validate(request);
     perform(coordinator.heartbeat(view, Heartbeat.of(request, "here"), handle, now));
   }
 

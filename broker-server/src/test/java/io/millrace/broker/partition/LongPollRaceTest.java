@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.partition.PartitionCounters.Counter;
@@ -38,7 +39,7 @@ class LongPollRaceTest {
   private static final int BATCHES = 3000;
   private static final int LONG_WAIT_MILLIS = 50_000;
 
-  private final ThreadScheduler timer = new ThreadScheduler("fetch-timer");
+  private final ThreadScheduler timer = new ThreadScheduler(TestExecutors.of(1), "fetch-timer");
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
   private final ExecutorService threads = Executors.newCachedThreadPool();
   private final PartitionCounters counters = new PartitionCounters();

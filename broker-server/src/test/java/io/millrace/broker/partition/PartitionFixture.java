@@ -77,7 +77,7 @@ final class PartitionFixture implements AutoCloseable {
 
   CompletableFuture<AppendResult> produce(ByteBuffer batch) {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
-    partition.append(batch, 0, false, result::complete);
+    partition.append(batch, new AppendOptions(0, false, null), result::complete);
     return result;
   }
 

@@ -67,8 +67,7 @@ final class SequencerFixture {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
     sequencer.append(
         batch,
-        expectedTerm,
-        resume,
+        new AppendOptions(expectedTerm, resume, null),
         r -> {
           if (!result.complete(r)) {
             throw new AssertionError("answered twice: " + r);

@@ -159,7 +159,7 @@ class SequencerRaceTest {
   private CompletableFuture<AppendResult> send(BatchId id) {
     ByteBuffer batch = Batches.of(id, 100);
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
-    sequencer.append(batch, 0, false, result::complete);
+    sequencer.append(batch, new AppendOptions(0, false, null), result::complete);
     return result;
   }
 

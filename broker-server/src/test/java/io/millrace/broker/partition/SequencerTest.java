@@ -114,8 +114,7 @@ class SequencerTest {
     ByteBuffer bad = Batches.of(batch(PRODUCER, 0, 2), 10);
     fixture.sequencer.append(
         bad,
-        0,
-        false,
+        new AppendOptions(0, false, null),
         r -> {
           throw new IllegalStateException("thrown by the test's receiver");
         });

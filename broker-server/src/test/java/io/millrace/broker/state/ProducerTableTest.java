@@ -26,7 +26,7 @@ class ProducerTableTest {
 
   /** Decides as a sequencer does, with the batch's first sequence as its handle. */
   private Decision<String> send(BatchId id, boolean resume) {
-    Decision<String> decision = table.decide(id, resume);
+    Decision<String> decision = table.decide(id, resume, Long.MAX_VALUE);
     if (decision instanceof Decision.Accept<String>) {
       table.accepted(id, handle(id));
     } else if (decision instanceof Decision.Reject<String>) {
@@ -106,10 +106,10 @@ class ProducerTableTest {
     void neverTakesAnotherCutOfStoredSequencesForADuplicate() {
       store(0, 10);
       assertRefused(
-          table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), false),
+          table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertRefused(
-          table.decide(new BatchId(PRODUCER, (short) 0, 10, 24), false),
+          table.decide(new BatchId(PRODUCER, (short) 0, 10, 24), false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
     }
 
@@ -165,7 +165,7 @@ class ProducerTableTest {
     @Test
     void theFirstRefusedBatchPinsItsSequence() {
       BatchId first = batch(30);
-      assertAccepted(table.decide(first, true));
+      assertAccepted(table.decide(first, true, Long.MAX_VALUE));
       table.rejected(first); // throttled
       assertRefused(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertRefused(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -193,16 +193,18 @@ class ProducerTableTest {
     void isRefusedWhenTooManyAreRemembered() {
       ProducerTable<String> small = new ProducerTable<>(1);
       small.applied(new BatchId(1, (short) 0, 0, 0), 0, 1, 0);
-      assertRefused(small.decide(new BatchId(2, (short) 0, 0, 0), false), ErrorCode.THROTTLED);
-      assertAccepted(small.decide(new BatchId(1, (short) 0, 1, 1), false));
-      assertAccepted(small.decide(new BatchId(1, (short) 1, 0, 0), false));
+      assertRefused(
+          small.decide(new BatchId(2, (short) 0, 0, 0), false, Long.MAX_VALUE),
+          ErrorCode.THROTTLED);
+      assertAccepted(small.decide(new BatchId(1, (short) 0, 1, 1), false, Long.MAX_VALUE));
+      assertAccepted(small.decide(new BatchId(1, (short) 1, 0, 0), false, Long.MAX_VALUE));
     }
 
     @Test
     void pinsOfIdleLanesAreBounded() {
       for (long producer = 0; producer < 2L * PendingProducers.MAX_IDLE_PRODUCERS; producer++) {
         BatchId id = new BatchId(producer, (short) 0, 5, 5);
-        assertRefused(table.decide(id, false), ErrorCode.UNKNOWN_PRODUCER);
+        assertRefused(table.decide(id, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
         table.rejected(id);
       }
       assertThat(table.pendingCount()).isEqualTo(PendingProducers.MAX_IDLE_PRODUCERS);
@@ -365,11 +367,12 @@ class ProducerTableTest {
     assertThat(other.toImage()).isEqualTo(table.toImage());
 
     ProducerTable<String> restored = new ProducerTable<>(100);
-    restored.restore(table.toImage());
+    restored.restore(table.toImage(), 0);
     assertThat(restored.toImage()).isEqualTo(table.toImage());
-    assertThat(restored.decide(batch(0), false)).isEqualTo(new Decision.Duplicate<String>(0, 1));
-    assertThat(restored.decide(new BatchId(3, (short) 2, 40, 44), false))
+    assertThat(restored.decide(batch(0), false, Long.MAX_VALUE))
+        .isEqualTo(new Decision.Duplicate<String>(0, 1));
+    assertThat(restored.decide(new BatchId(3, (short) 2, 40, 44), false, Long.MAX_VALUE))
         .isEqualTo(new Decision.Duplicate<String>(10, 6));
-    assertAccepted(restored.decide(batch(10), false));
+    assertAccepted(restored.decide(batch(10), false, Long.MAX_VALUE));
   }
 }

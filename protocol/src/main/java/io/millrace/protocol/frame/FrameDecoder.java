@@ -62,14 +62,10 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     ByteBuf target = cumulation;
     int missing = pendingFrameBytes - cumulation.readableBytes();
     if (missing > cumulation.maxFastWritableBytes() && pendingFrameBytes <= WHOLE_BUFFER_BYTES) {
-      try {
-        // The small limit before the handshake also bounds the extra capacity.
-        int readAhead = Math.min(READ_AHEAD_BYTES, maxFrameBytes.getAsInt());
-        target = alloc.buffer(pendingFrameBytes + readAhead);
-      } catch (Throwable t) {
-        in.release();
-        throw t;
-      }
+      // The small limit before the handshake also bounds the extra capacity.
+      int readAhead = Math.min(READ_AHEAD_BYTES, maxFrameBytes.getAsInt());
+      target = alloc.buffer(pendingFrameBytes + readAhead);
+
       target.writeBytes(cumulation);
       cumulation.release();
     }

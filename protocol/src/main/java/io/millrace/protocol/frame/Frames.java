@@ -45,9 +45,9 @@ public final class Frames {
         ReferenceCountUtil.release(payloadOrNull);
         return prefix;
       }
-    } catch (Throwable t) {
+    } catch (RuntimeException e) {
       ReferenceCountUtil.release(payloadOrNull);
-      throw t;
+      throw e;
     }
     return alloc
         .compositeBuffer(Math.max(2, 1 + payloadOrNull.nioBufferCount()))
@@ -125,9 +125,9 @@ public final class Frames {
     } catch (IOException e) {
       buf.release();
       throw new UncheckedIOException(e);
-    } catch (Throwable t) {
+    } catch (RuntimeException e) {
       buf.release();
-      throw t;
+      throw e;
     }
   }
 }

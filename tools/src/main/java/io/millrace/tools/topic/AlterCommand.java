@@ -17,8 +17,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "alter",
     description = {
-      "Change how long and how much a topic keeps; 0 takes a limit away.",
-      "Segments become smaller by themselves where a new limit needs it."
+      "Change a topic's retention and size limits. A value of 0 removes a limit.",
+      "Segment limits shrink automatically to fit the new retention."
     })
 final class AlterCommand implements Callable<Integer> {
 
@@ -39,8 +39,8 @@ final class AlterCommand implements Callable<Integer> {
   public Integer call() throws InterruptedException {
     if (retention.isEmpty()) {
       throw new UsageException(
-          "nothing to change: give --retention-time, --retention-bytes, --segment-bytes,"
-              + " --segment-time or --max-partition-bytes");
+          "Nothing to change. Specify --retention-time, --retention-bytes,"
+              + " --segment-bytes, --segment-time or --max-partition-bytes");
     }
     TopicChange change = retention.change();
     try (MillraceClient client = connect.connect(context)) {

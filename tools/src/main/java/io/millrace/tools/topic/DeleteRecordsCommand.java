@@ -27,8 +27,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "delete-records",
     description = {
-      "Delete the oldest records of a topic, for good and on all replicas.",
-      "They cannot be read any more when the command ends; their files go some time later."
+      "Permanently delete the oldest records of a topic.",
+      "The records become unreadable at once. Their files are deleted later."
     })
 final class DeleteRecordsCommand implements Callable<Integer> {
 
@@ -42,18 +42,17 @@ final class DeleteRecordsCommand implements Callable<Integer> {
   @Option(
       names = "--partition",
       paramLabel = "P",
-      description = "Partition; needed with --before. With --all the default is every partition")
+      description = "Partition number. Required with --before. Default: all partitions")
   private Integer partition;
 
-  /** Which records. */
   private static final class Bound {
     @Option(
         names = "--before",
         paramLabel = "OFFSET",
-        description = "Delete the records below this offset, at most the end of the partition")
+        description = "Delete the records below this offset")
     private Long before;
 
-    @Option(names = "--all", description = "Delete all records that are there now")
+    @Option(names = "--all", description = "Delete all current records")
     private boolean all;
   }
 
@@ -88,15 +87,14 @@ final class DeleteRecordsCommand implements Callable<Integer> {
           "--before " + bound.before + " needs --partition: each partition has its own offsets");
     }
     if (!bound.all && bound.before < 0) {
-      throw new UsageException(
-          "--before " + bound.before + " is below 0, the first offset there is");
+      throw new UsageException("--before " + bound.before + " must not be negative");
     }
     if (partition != null && partition < 0) {
-      throw new UsageException("--partition " + partition + " is below 0, the first partition");
+      throw new UsageException("--partition " + partition + " must not be negative");
     }
   }
 
-  /** First offset that stays, by partition. */
+  /** Returns the first offset to keep in each partition. */
   private Map<TopicPartition, Long> ends(Admin admin, TopicDescription described, Duration timeout)
       throws InterruptedException {
     if (!bound.all) {
@@ -109,7 +107,7 @@ final class DeleteRecordsCommand implements Callable<Integer> {
                 .map(each -> new TopicPartition(topic, each.partition()))
                 .toList();
     Map<TopicPartition, Long> ends = new LinkedHashMap<>();
-    // An offset, so that a repeated request never takes what came later.
+    // Resolve the offsets first, so that a retried request cannot delete newer records.
     Map<TopicPartition, Admin.OffsetAndTime> latest =
         Calls.await(admin.listOffsets(partitions, OffsetSpec.latest()), timeout);
     partitions.forEach(each -> ends.put(each, latest.get(each).offset()));

@@ -8,16 +8,13 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 
-/**
- * How long and how much a topic keeps: the options that mean the same when a topic is created and
- * when it is altered. What is not said is null; 0 is no limit, for both.
- */
+/** The size and retention options of {@code create} and {@code alter}. Unset options are null. */
 final class RetentionOptions {
 
   @Option(
       names = "--retention-time",
       paramLabel = "TIME",
-      description = "Age at which records go, as in 7d; 0 = never, as in a new topic")
+      description = "Maximum record age, such as 7d. Default: 0 (unlimited)")
   private Duration retentionTime;
 
   @Option(
@@ -25,8 +22,8 @@ final class RetentionOptions {
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
       description = {
-        "Bytes that each partition may hold on each of its replicas; the oldest records go, and at",
-        "least four fifths stay; 0 = any number, as in a new topic"
+        "Partition size above which the oldest records are deleted.",
+        "At least four fifths are kept. Default: 0 (unlimited)"
       })
   private Long retentionBytes;
 
@@ -34,18 +31,15 @@ final class RetentionOptions {
       names = "--segment-bytes",
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
-      description = {
-        "Size at which a new segment file is begun; in a new topic 128m, or a twentieth of its",
-        "retention bytes"
-      })
+      description = {"Maximum segment file size.", "Default: 128m, or 1/20 of --retention-bytes"})
   private Long segmentBytes;
 
   @Option(
       names = "--segment-time",
       paramLabel = "TIME",
       description = {
-        "Time after which a new segment file is begun, because only whole files go; 0 = only by",
-        "size; in a new topic a tenth of its retention time, at most a day"
+        "Maximum time span of a segment; 0 rolls by size only.",
+        "Default: 1/10 of --retention-time, at most one day"
       })
   private Duration segmentTime;
 
@@ -54,8 +48,8 @@ final class RetentionOptions {
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
       description = {
-        "Bytes at which a partition takes no more records until some are deleted; 0 = any number,",
-        "as in a new topic"
+        "Maximum partition size. Writes are rejected above it.",
+        "Default: 0 (unlimited)"
       })
   private Long maxPartitionBytes;
 

@@ -3,10 +3,10 @@ package io.millrace.tools.topic;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.Formats;
 
-/** How long a topic keeps its records, in words. */
+/** Describes a topic's retention for {@code topic describe}. */
 final class RetentionSummary {
 
-  /** Exactness of log time, the look for what may go, and a majority's answer; see the docs. */
+  /** Allows for log time granularity, the retention check interval and commit latency. */
   private static final long SLACK_MILLIS = 3000;
 
   private RetentionSummary() {}
@@ -15,19 +15,18 @@ final class RetentionSummary {
     String age =
         topic.retention().toMillis() == 0
             ? ""
-            : "go when they are older than "
+            : "deleted after "
                 + Formats.millis(topic.retention().toMillis())
-                + ", at most "
-                + Formats.millis(topic.segmentAge().toMillis() + SLACK_MILLIS)
-                + " later";
+                + ", with a delay of up to "
+                + Formats.millis(topic.segmentAge().toMillis() + SLACK_MILLIS);
     String size =
         topic.retentionBytes() == 0
             ? ""
-            : "go, the oldest first, when a partition holds more than "
+            : "deleted oldest first when a partition exceeds "
                 + Formats.bytes(topic.retentionBytes())
-                + "; at least four fifths of that stay";
+                + ", keeping at least four fifths of that";
     if (age.isEmpty() && size.isEmpty()) {
-      return "stay until they are deleted with `topic delete-records`, or with the topic";
+      return "kept until deleted with `topic delete-records` or `topic delete`";
     }
     return age.isEmpty() || size.isEmpty() ? age + size : age + "; " + size;
   }

@@ -16,7 +16,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace topic route}. */
-@Command(name = "route", description = "Say to which partition records with a key go.")
+@Command(name = "route", description = "Show the partition that a key maps to.")
 final class RouteCommand implements Callable<Integer> {
 
   private final CommandContext context;

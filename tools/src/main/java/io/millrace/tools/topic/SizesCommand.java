@@ -33,22 +33,20 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** {@code millrace topic sizes}: how much each replica of each partition has on disk. */
+/** {@code millrace topic sizes}. */
 @Command(
     name = "sizes",
     description = {
-      "Show the bytes on disk: of all topics, or of one topic per partition and replica, with"
-          + " --segments per segment.",
-      "DIRECTORY is where a replica lies: below data.dir of its broker; of the cluster of --home the"
-          + " whole path.",
-      "A broker that does not answer is left out and named; exit code 1."
+      "Show disk usage per topic, or per replica of one topic.",
+      "DIRECTORY is relative to the broker's data.dir, or absolute for a local cluster.",
+      "Exits with code 1 if a broker is unreachable."
     })
 final class SizesCommand implements Callable<Integer> {
   private final CommandContext context;
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "One topic, in detail")
+  @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "Topic to show per replica")
   private String topic;
 
   @Option(names = "--segments", description = "List every segment of the topic's replicas")
@@ -58,7 +56,6 @@ final class SizesCommand implements Callable<Integer> {
     this.context = context;
   }
 
-  /** One broker's replica. */
   record BrokerReplica(int broker, ReplicaStatus status) {}
 
   @Override
@@ -84,7 +81,7 @@ final class SizesCommand implements Callable<Integer> {
         }
       }
       if (!unreachable.isEmpty()) {
-        fields.put("brokersWithoutAnswer", unreachable);
+        fields.put("unreachableBrokers", unreachable);
       }
       context.output().fields(fields);
       return unreachable.isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
@@ -111,7 +108,7 @@ final class SizesCommand implements Callable<Integer> {
         unreachable.add(response.getKey());
         context
             .progress()
-            .step("broker " + response.getKey() + " does not answer: " + e.getMessage());
+            .step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     held.sort(
@@ -121,7 +118,7 @@ final class SizesCommand implements Callable<Integer> {
     return held;
   }
 
-  /** One line per topic; the metadata has no name. */
+  /** Returns one row per topic, including the metadata log. */
   static Rows topicRows(List<BrokerReplica> held) {
     var rows =
         new Rows(List.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes"));
@@ -148,7 +145,7 @@ final class SizesCommand implements Callable<Integer> {
     return held.status().getRole() == ReplicaRole.ROLE_LEADER;
   }
 
-  /** As the broker names it; the whole path if it is there, which it is on the broker's machine. */
+  /** Maps a replica to its directory, as an absolute path if it belongs to the local cluster. */
   private Function<BrokerReplica, String> directories(UUID topicId) {
     return held -> {
       Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
@@ -157,9 +154,6 @@ final class SizesCommand implements Callable<Integer> {
     };
   }
 
-  /**
-   * @param directory of a replica
-   */
   static Rows replicaRows(
       List<BrokerReplica> held, String topic, Function<BrokerReplica, String> directory) {
     var rows =

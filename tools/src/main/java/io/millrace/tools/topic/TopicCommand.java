@@ -25,8 +25,7 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace topic ...}. */
 @Command(
     name = "topic",
-    description =
-        "Create, list, describe, alter, measure and delete topics, delete records, route keys.",
+    description = "Create, inspect, alter and delete topics.",
     subcommands = {
       TopicCommand.Create.class,
       TopicCommand.ListTopics.class,
@@ -55,7 +54,7 @@ public final class TopicCommand {
       }
     }
 
-    /** As {@link #request}, about a topic that must exist. */
+    /** Runs a request, and suggests a similar name if the topic does not exist. */
     final <T> T requestForTopic(String topic, Function<Admin, CompletableFuture<T>> operation)
         throws InterruptedException {
       try (MillraceClient client = connect.connect(context)) {
@@ -68,7 +67,7 @@ public final class TopicCommand {
     }
   }
 
-  @Command(name = "create", description = "Create a topic and wait until it has its leaders.")
+  @Command(name = "create", description = "Create a topic and wait for its leaders.")
   static final class Create extends WithAdmin {
     @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
     private String topic;
@@ -105,9 +104,7 @@ public final class TopicCommand {
     }
   }
 
-  @Command(
-      name = "describe",
-      description = "Show a topic: its settings, what they promise, and its partitions.")
+  @Command(name = "describe", description = "Show a topic's settings, durability and partitions.")
   static final class Describe extends WithAdmin {
     @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
     private String topic;
@@ -125,7 +122,7 @@ public final class TopicCommand {
     }
   }
 
-  @Command(name = "delete", description = "Delete a topic and all its records, for good.")
+  @Command(name = "delete", description = "Permanently delete a topic and its records.")
   static final class Delete extends WithAdmin {
     @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
     private String topic;
@@ -142,7 +139,7 @@ public final class TopicCommand {
               admin ->
                   admin
                       .deleteTopic(topic)
-                      // It is deleted, whether or not the others can be listed.
+                      // The deletion has succeeded even if the listing fails.
                       .thenCompose(done -> admin.listTopics().exceptionally(e -> List.of())));
       context.progress().step("topic " + topic + " deleted");
       Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.(retry-\\d+|dlq)");
@@ -150,7 +147,7 @@ public final class TopicCommand {
       if (!left.isEmpty()) {
         context
             .progress()
-            .step("what groups could not process of it is kept in " + String.join(", ", left));
+            .step("Its retry and dead-letter topics were kept: " + String.join(", ", left));
       }
       return ExitCodes.OK;
     }
@@ -173,7 +170,7 @@ public final class TopicCommand {
     fields.put("retentionBytes", orNull(topic.retentionBytes()));
     fields.put("segmentMillis", orNull(topic.segmentAge().toMillis()));
     fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
-    fields.put("promise", topic.durability());
+    fields.put("durability", topic.durability());
     fields.put("records", RetentionSummary.of(topic));
     var rows = new Rows(List.of("partition", "leader", "term", "replicas"));
     topic

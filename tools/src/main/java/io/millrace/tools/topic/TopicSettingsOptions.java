@@ -12,12 +12,9 @@ import java.time.Duration;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/**
- * Settings of a topic to be created. What is not said is left to the cluster's defaults; limits are
- * checked by the cluster, which names them; a zero that is no limit is refused here.
- */
+/** The options for a new topic. The cluster supplies the defaults and checks the limits. */
 public final class TopicSettingsOptions {
-  /** The policies by the words that users type. */
+  /** Lowercase, because picocli shows these names in the help. */
   enum Fsync {
     always(FsyncPolicy.ALWAYS),
     interval(FsyncPolicy.INTERVAL),
@@ -33,40 +30,40 @@ public final class TopicSettingsOptions {
   @Option(
       names = "--partitions",
       paramLabel = "N",
-      description = "Number of partitions. Default: the cluster's")
+      description = "Number of partitions. It cannot be changed later. Default: set by the cluster")
   private Integer partitions;
 
   @Option(
       names = "--replicas",
       paramLabel = "N",
-      description = "Copies of each partition: 1, 3 or 5. Default: the cluster's")
+      description = "Replication factor: 1, 3 or 5. Default: set by the cluster")
   private Integer replicas;
 
   @Option(
       names = "--fsync",
       paramLabel = "POLICY",
       description = {
-        "When a record is acknowledged: ${COMPLETION-CANDIDATES}. always: on disk on a majority;",
-        "interval, os: written on a majority, on disk later. Default: always"
+        "Fsync policy: ${COMPLETION-CANDIDATES}. Default: always",
+        "With always, a majority fsyncs before the ack. The others fsync later."
       })
   private Fsync fsync;
 
   @Option(
       names = "--fsync-interval",
       paramLabel = "TIME",
-      description = "With --fsync interval: the longest time between two syncs")
+      description = "Maximum time between fsyncs with --fsync interval")
   private Duration fsyncInterval;
 
   @Option(
       names = "--max-record-bytes",
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
-      description = "Largest record that is accepted. Default: 1 MiB")
+      description = "Maximum record size. Default: 1 MiB")
   private Long maxRecordBytes;
 
   @Mixin private RetentionOptions retention;
 
-  /** Refuses what can not be meant, before anybody is asked. */
+  /** Rejects invalid values that the cluster would mistake for unset ones. */
   public void validate() {
     requireAboveZero("--partitions", partitions, "1 to " + TopicSettingsRules.MAX_PARTITIONS);
     requireAboveZero("--replicas", replicas, "1, 3 or 5");
@@ -87,8 +84,7 @@ public final class TopicSettingsOptions {
         TopicSettingsRules.MIN_MAX_RECORD_BYTES + " to " + TopicSettingsRules.MAX_MAX_RECORD_BYTES);
     if (Long.valueOf(0).equals(retention.segmentMillis())) {
       throw new UsageException(
-          "--segment-time 0 can not be given to a new topic; leave it out, or use topic alter"
-              + " afterwards");
+          "--segment-time 0 is not allowed for a new topic. Set it later with topic alter");
     }
   }
 
@@ -100,7 +96,7 @@ public final class TopicSettingsOptions {
     return spec(topic, 0, 0);
   }
 
-  /** With these counts where the user gave none. */
+  /** Returns the topic specification, using the given counts for unset options. */
   public TopicSpec spec(String topic, int defaultPartitions, int defaultReplicas) {
     validate();
     return TopicSpec.builder(topic)
@@ -117,9 +113,7 @@ public final class TopicSettingsOptions {
         .build();
   }
 
-  /**
-   * A topic that exists must be as the options say, or a measurement would be of something else.
-   */
+  /** Checks that an existing topic matches every option that is set. */
   public void requireSame(TopicDescription topic) {
     require(topic, "--partitions", partitions, topic.partitions().size());
     require(topic, "--replicas", replicas, topic.replicas());
@@ -138,21 +132,20 @@ public final class TopicSettingsOptions {
         topic, "--max-partition-bytes", retention.maxPartitionBytes(), topic.maxPartitionBytes());
   }
 
-  /** On the wire 0 means "not said", and of what is not said a new topic has no limit. */
+  /** On the wire, 0 selects the default. */
   private static long orDefault(Long limit) {
     return limit == null ? 0 : limit;
   }
 
-  /** Beyond an int is beyond every limit: the cluster refuses it and names the limit. */
+  /** Clamps to an int. The cluster rejects such a value and reports the limit. */
   private static int asInt(long value) {
     return (int) Math.min(value, Integer.MAX_VALUE);
   }
 
-  /** On the wire 0 means "not said", so the cluster would take its default for it. */
   private static void requireAboveZero(String option, Number value, String limits) {
     if (value != null && value.longValue() <= 0) {
       throw new UsageException(
-          option + " " + value + " is not in " + limits + "; leave it out for the default");
+          option + " " + value + " is not in " + limits + "; omit it to use the default");
     }
   }
 
@@ -161,13 +154,13 @@ public final class TopicSettingsOptions {
     if (requested != null && !requested.equals(actual)) {
       throw new CommandException(
           option
-              + " says "
+              + " is "
               + requested
               + ", but topic "
               + topic.name()
-              + " exists and has "
+              + " already exists with "
               + actual
-              + "; leave the option out, or use another topic");
+              + ". Omit the option or use another topic");
     }
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.tools.topic;
 
+import io.millrace.broker.config.EditDistance;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -13,21 +14,19 @@ import io.millrace.tools.cli.Formats;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.IntFunction;
-import java.util.stream.IntStream;
 
-/** All topics with their descriptions. */
+/** Topic lookups that several commands share. */
 public final class Topics {
   private static final long RETRY_MILLIS = 200;
 
   private Topics() {}
 
-  /** Sorted by name; a topic deleted meanwhile is left out. */
+  /** Describes all topics, sorted by name. Skips topics that are deleted concurrently. */
   public static CompletableFuture<List<TopicDescription>> all(Admin admin) {
     return admin
         .listTopics()
@@ -45,11 +44,7 @@ public final class Topics {
             });
   }
 
-  /**
-   * The topic, which must exist.
-   *
-   * @throws CommandException when it does not, with the nearest name that does
-   */
+  /** Describes a topic, or fails the command and suggests a similar name. */
   public static TopicDescription existing(Admin admin, String topic, Duration requestTimeout)
       throws InterruptedException {
     Checks.topicName(topic);
@@ -60,7 +55,7 @@ public final class Topics {
     }
   }
 
-  /** Refuses a partition that the topic does not have. */
+  /** Fails the command if the partition does not exist. */
   public static void requirePartition(String topic, int partition, int partitions) {
     if (partition < 0 || partition >= partitions) {
       throw new CommandException(
@@ -74,7 +69,7 @@ public final class Topics {
     }
   }
 
-  /** A failure of a call about the topic, with help when there is no such topic. */
+  /** Adds a name suggestion to an UNKNOWN_TOPIC failure. Returns other failures unchanged. */
   static RuntimeException explained(
       MillraceException failure, Admin admin, String topic, Duration requestTimeout)
       throws InterruptedException {
@@ -97,39 +92,21 @@ public final class Topics {
         + " (see: bin/millrace topic list)";
   }
 
-  /** The existing name that a typing error could have made into this one. */
+  /** Returns the existing name that is closest to a likely typo. */
   static Optional<String> nearest(String topic, List<String> names) {
-    String wanted = topic.toLowerCase(Locale.ROOT);
+
     return names.stream()
         .filter(
             name ->
-                distance(wanted, name.toLowerCase(Locale.ROOT))
+                EditDistance.between(topic, name)
                     <= Math.max(1, Math.min(topic.length(), name.length()) / 3))
-        .min(
-            Comparator.comparingInt(
-                (String name) -> distance(wanted, name.toLowerCase(Locale.ROOT))));
-  }
-
-  /** Levenshtein: insertions, deletions and replacements from one to the other. */
-  private static int distance(String from, String to) {
-    int[] row = IntStream.rangeClosed(0, to.length()).toArray();
-    for (int i = 1; i <= from.length(); i++) {
-      int diagonal = row[0];
-      row[0] = i;
-      for (int j = 1; j <= to.length(); j++) {
-        int replaced = diagonal + (from.charAt(i - 1) == to.charAt(j - 1) ? 0 : 1);
-        diagonal = row[j];
-        row[j] = Math.min(replaced, 1 + Math.min(row[j], row[j - 1]));
-      }
-    }
-    return row[to.length()];
+        .min(Comparator.comparingInt(name -> EditDistance.between(topic, name)));
   }
 
   /**
-   * The topic, made when it does not exist. Goes on through failures that may pass, within twice
-   * the request timeout.
+   * Describes a topic and creates it if necessary. Retries transient failures until the timeout.
    *
-   * @param spec of a new topic, given the number of brokers
+   * @param spec builds the new topic's specification from the number of brokers
    */
   public static TopicDescription ensure(
       Admin admin, String topic, IntFunction<TopicSpec> spec, Duration requestTimeout)
@@ -147,7 +124,7 @@ public final class Topics {
         int brokers = Calls.await(admin.describeCluster(), requestTimeout).brokers().size();
         return Calls.await(admin.createTopic(spec.apply(brokers)), requestTimeout);
       } catch (MillraceException e) {
-        // Somebody else may have made it, or we without hearing of it: the next look tells.
+        // The topic may exist now, created by another client or by this attempt.
         boolean retriable =
             e.code() == ErrorCode.TOPIC_EXISTS || e.retriable() || e.outcome() == Outcome.UNKNOWN;
         if (!retriable || System.nanoTime() - deadline >= 0) {

@@ -27,39 +27,30 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * Looks for copies of one record in the retry and dead-letter topics of groups, by the origin that
- * every copy carries.
+ * Searches retry and dead-letter topics for copies of a record, using their origin headers.
  *
- * <p>A copy has the key and the timestamp of its record. So it is not before the first record with
- * such a timestamp, which the index of the partition finds, and usually it is in the partition that
- * the key's hash says. The others are read only when nothing open was found there: partitions may
- * have been added since. Beyond its bounds the search ends, and says what it has not looked at.
- *
- * <p>Threads: one.
+ * <p>A copy keeps the original's key and timestamp. The search therefore starts at that timestamp,
+ * and reads the key's partition before the others. It stops at the given bounds and reports how
+ * many records it skipped. Not thread-safe.
  */
 final class CopySearch {
 
   private static final long POLL_MILLIS = 200;
 
-  /**
-   * @param records read at most
-   * @param time that reading takes at most
-   */
+  /** The maximum number of records to read, and the maximum time to read them. */
   record Bounds(long records, Duration time) {}
 
-  /**
-   * What is known of the record itself.
-   *
-   * @param timestampMillis -1 = not known
-   */
+  /** The original record. Its timestamp is -1 if unknown. */
   record Target(RecordLocation location, byte[] key, long timestampMillis) {}
 
   /**
-   * @param copies by group, each list by place
-   * @param read records looked at
-   * @param notRead records that could be copies and were not looked at
-   * @param removed retention has taken records where a copy could have been
-   * @param stopReason what ended the search; null = there was nothing more to read
+   * The result of a search.
+   *
+   * @param copies the copies by consumer group
+   * @param read the number of records searched
+   * @param notRead the number of candidate records that were skipped
+   * @param removed whether retention has deleted records that could have been copies
+   * @param stopReason the bound that stopped the search, or null
    */
   record Result(
       Map<String, List<RecordCopy>> copies,
@@ -79,15 +70,15 @@ final class CopySearch {
     }
 
     String description() {
-      String looked = Formats.count(read, "record") + " looked at";
+      String looked = Formats.count(read, "record") + " searched";
       if (stopReason != null) {
-        looked += ", " + Formats.count(notRead, "record") + " not: " + stopReason;
+        looked += ", " + Formats.count(notRead, "record") + " skipped: " + stopReason;
       }
-      return looked + (removed ? "; older ones are no longer in the log" : "");
+      return looked + (removed ? "; older records were deleted" : "");
     }
   }
 
-  /** A topic with copies of one group. Stage 0 = dead letters. */
+  /** A consumer group's retry topic, or its dead-letter topic if the stage is 0. */
   private record CopyTopic(String name, String group, int stage) {}
 
   private final MillraceClient client;
@@ -167,7 +158,7 @@ final class CopySearch {
     return copies();
   }
 
-  /** From where to where copies can be. */
+  /** Finds the offset range to search in each partition. */
   private void resolveRanges(List<TopicPartition> partitions) throws InterruptedException {
     Map<TopicPartition, OffsetAndTime> starts =
         Calls.await(admin.listOffsets(partitions, OffsetSpec.earliest()), timeout);
@@ -197,11 +188,11 @@ final class CopySearch {
       left.forEach(tp -> reader.seek(tp, positions.get(tp)));
       while (!left.isEmpty()) {
         if (read >= bounds.records()) {
-          stopReason = "the search ends after " + Formats.count(bounds.records(), "record");
+          stopReason = "the search stopped after " + Formats.count(bounds.records(), "record");
           return;
         }
         if (System.nanoTime() - began >= leftNanos) {
-          stopReason = "the search ends after " + Formats.millis(bounds.time().toMillis());
+          stopReason = "the search stopped after " + Formats.millis(bounds.time().toMillis());
           return;
         }
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(POLL_MILLIS)) {
@@ -247,7 +238,7 @@ final class CopySearch {
         .sum();
   }
 
-  /** What was found, and whether it is dealt with. */
+  /** Returns the copies found so far, and checks whether each is still pending. */
   private Map<String, List<RecordCopy>> copies() throws InterruptedException {
     Map<String, List<RecordCopy>> copies = new HashMap<>();
     Map<String, List<TopicPartition>> query =

@@ -12,13 +12,12 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Where one record is for one group, from what the leader of its partition, the coordinator and the
- * search for copies told; nothing that none of them knows.
+ * The delivery state of one record for one consumer group.
  *
- * @param member that holds the partition, when that matters; null = nobody, or it does not
- * @param dueMillis of a retry, since 1970; 0 = none, or at once
- * @param copy that makes the state; null = none
- * @param detail for people, one line
+ * @param member the partition's owner if the record is unprocessed, or null
+ * @param dueMillis the epoch time of the next retry, or 0
+ * @param copy the retry or dead-letter copy that determines the state, or null
+ * @param detail a one-line explanation
  */
 record DeliveryStatus(
     String group, State state, String member, long dueMillis, RecordCopy copy, String detail) {
@@ -26,7 +25,7 @@ record DeliveryStatus(
   enum State {
     WAITING("waiting"),
     IN_FLIGHT("in flight"),
-    /** It has a holder, and whether that was sent the record is not known. */
+    /** The partition has an owner, but the leader does not know what it has fetched. */
     WAITING_OR_IN_FLIGHT("waiting or in flight"),
     COMMITTED("committed"),
     RETRY_DUE("retry due"),
@@ -45,18 +44,20 @@ record DeliveryStatus(
   }
 
   /**
-   * What is asked about.
+   * The record to locate.
    *
-   * @param key null = it has none, or it could not be read
-   * @param ownDueMillis it stands in a retry topic and is not to be handled before; 0 = no
+   * @param key null if the record has no key or was deleted
+   * @param ownDueMillis the due time if the record is itself in a retry topic, or 0
    */
   record Query(RecordLocation location, byte[] key, long ownDueMillis) {}
 
   /**
-   * @param offsets what the group has at the partition, without error
-   * @param holder what is known of the member that holds it; null = nothing
-   * @param copies of the record for this group
-   * @param searched all that could be a copy was looked at
+   * Determines the state.
+   *
+   * @param offsets the group's offsets in the record's partition
+   * @param holder the partition's owner, or null if unknown
+   * @param copies the group's copies of the record
+   * @param searched whether the search for copies was complete
    */
   static DeliveryStatus of(
       Query query,
@@ -69,15 +70,10 @@ record DeliveryStatus(
         : notProcessed(query, offsets, holder);
   }
 
-  /** A group whose members are to work on the partition and have not claimed it. */
+  /** Returns the state for a partition that is assigned but not yet claimed. */
   static DeliveryStatus unclaimed(String group, String member) {
     return new DeliveryStatus(
-        group,
-        State.WAITING,
-        member,
-        0,
-        null,
-        "assigned to this member, which has neither claimed nor committed anything here yet");
+        group, State.WAITING, member, 0, null, "assigned to this member but not claimed yet");
   }
 
   static boolean isProcessed(OffsetFetchResult offsets, long offset) {
@@ -92,11 +88,9 @@ record DeliveryStatus(
         .orElse(null);
   }
 
-  // ------------------------------------------------------------------------------------ processed
-
   private static DeliveryStatus processed(
       Query query, OffsetFetchResult offsets, List<RecordCopy> copies, boolean searched) {
-    // A retry goes first: it will be handled, whatever else there is.
+    // A pending retry takes precedence, because it will be processed in any case.
     Optional<RecordCopy> open =
         copies.stream()
             .filter(RecordCopy::isPending)
@@ -117,9 +111,9 @@ record DeliveryStatus(
       detail +=
           last.get().isDeadLetter()
               ? "; its dead letter " + last.get().location() + " was redriven or purged"
-              : "; its copy " + last.get().location() + " is processed too";
+              : "; its copy " + last.get().location() + " is also processed";
     } else if (!searched) {
-      detail += "; that a copy of it waits for a retry or is a dead letter is not ruled out";
+      detail += "; a retry or dead-letter copy is not ruled out";
     }
     return new DeliveryStatus(
         offsets.getGroup(), State.COMMITTED, null, 0, last.orElse(null), detail);
@@ -145,7 +139,7 @@ record DeliveryStatus(
             .filter(copy -> copy.isPending() && copy != shown)
             .map(copy -> copy.location().toString())
             .toList();
-    return open.isEmpty() ? "" : "; open copies too: " + String.join(", ", open);
+    return open.isEmpty() ? "" : "; other pending copies: " + String.join(", ", open);
   }
 
   private static String committedDetail(Query query, OffsetFetchResult offsets) {
@@ -153,9 +147,9 @@ record DeliveryStatus(
     if (offset < offsets.getLogStartOffset()) {
       return "below the committed offset "
           + offsets.getOffset()
-          + "; the log begins at "
+          + " and the log start offset "
           + offsets.getLogStartOffset()
-          + " by now, and whether the group processed it or was overtaken by retention is not kept";
+          + "; the record was either processed or lost to retention";
     }
     OffsetRange range = offset < offsets.getOffset() ? null : rangeOf(offsets, offset);
     return range == null
@@ -168,8 +162,6 @@ record DeliveryStatus(
             + offsets.getOffset();
   }
 
-  // -------------------------------------------------------------------------------- not processed
-
   private static DeliveryStatus notProcessed(
       Query query, OffsetFetchResult offsets, GroupMemberInfo holder) {
     long offset = query.location().offset();
@@ -181,34 +173,32 @@ record DeliveryStatus(
           null,
           0,
           null,
-          "below the log start "
+          "below the log start offset "
               + offsets.getLogStartOffset()
-              + " and not processed: lost to this group, as "
+              + " and never processed; the group lost "
               + Formats.count(offsets.getRecordsLost(), "record")
-              + " here in all");
+              + " in this partition");
     }
     State state = stateOf(offsets, offset);
     List<String> detail = new ArrayList<>();
     detail.add(
         switch (state) {
           case IN_FLIGHT ->
-              "sent under claim "
-                  + offsets.getFenceEpoch()
-                  + " and not committed: it waits there, is handled, or its commit is under way";
+              "sent under claim " + offsets.getFenceEpoch() + " and not committed yet";
           case WAITING_OR_IN_FLIGHT ->
-              "the partition is held with claim "
+              "the partition is owned under claim "
                   + offsets.getFenceEpoch()
-                  + "; its leader has had no fetch with it and cannot say what was sent before";
+                  + ", but its owner has not fetched from the current leader";
           default ->
               offsets.getHolder().isEmpty()
-                  ? "nobody holds the partition"
+                  ? "no member owns the partition"
                   : "records were sent up to offset "
                       + (offsets.getSentEnd() - 1)
                       + " under claim "
                       + offsets.getFenceEpoch();
         });
     if (holder != null && holder.getHeartbeatAgeMillis() >= 0) {
-      detail.add("last heard of " + Formats.millis(holder.getHeartbeatAgeMillis()) + " ago");
+      detail.add("last heartbeat " + Formats.millis(holder.getHeartbeatAgeMillis()) + " ago");
     }
     addNotes(query, offsets, holder, detail);
     boolean retry = query.ownDueMillis() > 0;
@@ -248,7 +238,9 @@ record DeliveryStatus(
               && Arrays.equals(note.getKey().toByteArray(), query.key());
       if (general || here && (itself || blockedByKey)) {
         detail.add(
-            (general || itself ? "" : "behind offset " + note.getOffset() + " of its key: ")
+            (general || itself
+                    ? ""
+                    : "blocked by offset " + note.getOffset() + " with the same key: ")
                 + note.getText()
                 + ", for "
                 + Formats.millis(note.getSinceMillis()));

@@ -3,10 +3,10 @@ package io.millrace.tools.where;
 import io.millrace.client.consumer.FailureHeaders;
 
 /**
- * A copy of a record that its group's handler failed on.
+ * A retry or dead-letter copy of a record.
  *
- * @param stage of the retry topic that it is in; 0 = it is a dead letter
- * @param isPending still to be handled; a dead letter: not redriven and not purged
+ * @param stage the retry stage, or 0 for a dead letter
+ * @param isPending whether the copy has not been processed, redriven or purged
  */
 record RecordCopy(RecordLocation location, int stage, boolean isPending, FailureHeaders headers) {
 

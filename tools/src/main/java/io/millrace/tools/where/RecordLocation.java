@@ -5,7 +5,7 @@ import io.millrace.tools.cli.UsageException;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** One record by its place, written {@code TOPIC/PARTITION/OFFSET}. */
+/** The location of a record, written as {@code TOPIC/PARTITION/OFFSET}. */
 record RecordLocation(String topic, int partition, long offset) {
 
   private static final Pattern FORM = Pattern.compile("([^/]+)/(\\d{1,9})/(\\d{1,18})");
@@ -14,7 +14,7 @@ record RecordLocation(String topic, int partition, long offset) {
     Matcher matcher = FORM.matcher(text);
     if (!matcher.matches()) {
       throw new UsageException(
-          "'" + text + "' is not TOPIC/PARTITION/OFFSET; write it as in orders/0/4711");
+          "'" + text + "' is not TOPIC/PARTITION/OFFSET, such as orders/0/4711");
     }
     return new RecordLocation(
         matcher.group(1), Integer.parseInt(matcher.group(2)), Long.parseLong(matcher.group(3)));

@@ -45,8 +45,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "where",
     description = {
-      "Say where one record is, for each group: waiting, in flight at which member, committed,",
-      "waiting for a retry, a dead letter, or removed before it was processed."
+      "Show a record's delivery state in each consumer group.",
+      "The states are waiting, in flight, committed, retry due, dead letter and removed."
     })
 public final class WhereCommand implements Callable<Integer> {
 
@@ -59,28 +59,27 @@ public final class WhereCommand implements Callable<Integer> {
 
   @Parameters(
       paramLabel = "TOPIC/PARTITION/OFFSET",
-      description = "The record, as in orders/0/4711")
+      description = "The record, such as orders/0/4711")
   private String record;
 
-  @Option(names = "--group", paramLabel = "G", description = "Only this group")
+  @Option(names = "--group", paramLabel = "G", description = "Show only this consumer group")
   private String onlyGroup;
 
   @Option(
       names = "--search-records",
       paramLabel = "N",
       defaultValue = "200000",
-      description =
-          "Read at most so many records of retry and dead-letter topics, 0 = none. Default: 200000")
+      description = "Maximum number of retry and dead-letter records to search. Default: 200000")
   private long searchRecords;
 
   @Option(
       names = "--search-time",
       paramLabel = "TIME",
       defaultValue = "10s",
-      description = "Read them for at most so long. Default: 10s")
+      description = "Maximum search time. Default: 10s")
   private Duration searchTime;
 
-  /** Of the run. */
+  /** Caches the coordinator's descriptions by group name. */
   private final Map<String, GroupDescribeResponse> described = new TreeMap<>();
 
   private final List<String> errors = new ArrayList<>();
@@ -93,13 +92,13 @@ public final class WhereCommand implements Callable<Integer> {
   public Integer call() throws InterruptedException {
     RecordLocation location = RecordLocation.parse(record);
     if (searchRecords < 0) {
-      throw new UsageException("--search-records " + searchRecords + " is below 0");
+      throw new UsageException("--search-records " + searchRecords + " must not be negative");
     }
     try (MillraceClient client = connect.connect(context)) {
       show(client, location);
     }
     if (!errors.isEmpty()) {
-      throw new CommandException("incomplete: " + String.join("; ", errors));
+      throw new CommandException("The result is incomplete: " + String.join("; ", errors));
     }
     return ExitCodes.OK;
   }
@@ -114,9 +113,9 @@ public final class WhereCommand implements Callable<Integer> {
     long end = offset(admin, tp, OffsetSpec.latest());
     if (location.offset() >= end) {
       throw new CommandException(
-          location + " is not written yet: the committed end of " + tp + " is " + end);
+          location + " is not written yet: the high watermark of " + tp + " is " + end);
     }
-    // Read first: what groups have done by then can only be more.
+    // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
     List<OffsetFetchResult> groups =
         Calls.await(ClusterOperations.of(admin).groupsAt(tp), timeout).stream()
@@ -148,7 +147,7 @@ public final class WhereCommand implements Callable<Integer> {
         .offset();
   }
 
-  /** Null when retention takes it at this moment. */
+  /** Reads the record, or returns null if retention has just deleted it. */
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
     TopicPartition tp = location.topicPartition();
@@ -186,9 +185,7 @@ public final class WhereCommand implements Callable<Integer> {
         .run(done);
   }
 
-  // -------------------------------------------------------------------------------------- members
-
-  /** What the coordinator knows of a group; null = nothing, or it does not answer. */
+  /** Returns a group's membership, or null if it is unknown or unavailable. */
   private GroupDescribeResponse membership(Admin admin, String group) throws InterruptedException {
     if (!described.containsKey(group)) {
       GroupDescribeResponse description = null;
@@ -198,8 +195,8 @@ public final class WhereCommand implements Callable<Integer> {
                 .membership();
       } catch (MillraceException e) {
         if (e.code() != ErrorCode.UNKNOWN_GROUP) {
-          // The partition's leader has answered: what it said is worth showing.
-          errors.add("members of group " + group + " are not known: " + e.getMessage());
+          // The partition leader's data is still worth showing.
+          errors.add("cannot describe group " + group + ": " + e.getMessage());
         }
       }
       described.put(group, description);
@@ -214,7 +211,7 @@ public final class WhereCommand implements Callable<Integer> {
         : memberOf(membership(admin, offsets.getGroup()), offsets.getHolder());
   }
 
-  /** Null = not known. */
+  /** Returns the member, or null if it is unknown. */
   private static GroupMemberInfo memberOf(GroupDescribeResponse description, String name) {
     return description == null
         ? null
@@ -224,7 +221,7 @@ public final class WhereCommand implements Callable<Integer> {
             .orElse(null);
   }
 
-  /** Groups whose members are to work on the partition, and that have nothing there yet. */
+  /** Returns the groups that are assigned the partition but have not claimed it. */
   private List<DeliveryStatus> unclaimed(
       Admin admin, TopicPartition tp, List<OffsetFetchResult> known) throws InterruptedException {
     GroupAdmin.Listing listing = Calls.await(admin.groups().list(), connect.requestTimeout());
@@ -255,8 +252,6 @@ public final class WhereCommand implements Callable<Integer> {
     return false;
   }
 
-  // --------------------------------------------------------------------------------------- output
-
   private void print(
       RecordLocation location,
       ConsumerRecord<byte[], byte[]> read,
@@ -269,7 +264,7 @@ public final class WhereCommand implements Callable<Integer> {
     fields.put("record", location.toString());
     fields.put("inLog", read != null);
     fields.put("logStart", start);
-    fields.put("committedEnd", end);
+    fields.put("highWatermark", end);
     fields.put("key", read == null ? null : text(read.key()));
     fields.put("timestamp", read == null ? null : time(read.timestampMillis()));
     fields.put(
@@ -313,7 +308,7 @@ public final class WhereCommand implements Callable<Integer> {
           .message(
               onlyGroup == null
                   ? "no group has read this partition"
-                  : "group " + onlyGroup + " has nothing at this partition");
+                  : "group " + onlyGroup + " has not read this partition");
     }
   }
 

@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.metadata.group.GroupTopicImage;
 import io.millrace.broker.cluster.metadata.group.MemberImage;
 import io.millrace.broker.cluster.metadata.group.SubscriptionImage;
 import io.millrace.broker.cluster.metadata.group.UpdateGroup;
+import io.millrace.broker.partition.PartitionId;
 import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
@@ -108,7 +109,7 @@ public record ConsumerGroupEntry(
         (id, partitions) ->
             image.addTopics(
                 GroupTopicImage.newBuilder()
-                    .setTopicId(GroupPartition.bytes(id))
+                    .setTopicId(PartitionId.toBytes(id))
                     .setPartitions(partitions)));
     subscriptions.forEach(subscription -> image.addSubscriptions(subscription.toImage()));
     return image.build();
@@ -122,7 +123,7 @@ public record ConsumerGroupEntry(
     }
     NavigableMap<UUID, Integer> topics = new TreeMap<>();
     for (GroupTopicImage topic : image.getTopicsList()) {
-      UUID id = GroupPartition.topicId(topic.getTopicId());
+      UUID id = PartitionId.fromBytes(topic.getTopicId());
       if (id == null) {
         throw new IllegalArgumentException(
             "Group " + image.getGroup() + " has an invalid topic id");

@@ -92,6 +92,14 @@ final class ProduceRequests {
               .setSize(batch.bytes())
               .setCrc(BatchHeader.crc(batch.built, 0))
               .setResume(state.resumes(batch)));
+      if (batch.maybeStored) {
+        // Lets the broker detect a retry that is too old to deduplicate.
+        request
+            .getBatchesBuilder(i)
+            .getRetryBuilder()
+            .setAgeMillis(TimeUnit.NANOSECONDS.toMillis(now - batch.createdNanos))
+            .setCreatedMillis(batch.createdMillis);
+      }
       state.sent(batch, attempt);
       long left = TimeUnit.NANOSECONDS.toMillis(sender.deliveryLeftNanos(batch, now));
       timeout = Math.max(1, Math.min(timeout, left));

@@ -27,6 +27,7 @@ final class ProducerBatch {
 
   final PartitionQueue queue;
   final long createdNanos;
+
   final long createdMillis;
   private final MemoryBudget budget;
   private final BatchWriter writer;

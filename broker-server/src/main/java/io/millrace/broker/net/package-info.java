@@ -1,0 +1,8 @@
+/**
+ * The Netty server: connections, framing, backpressure and timeouts.
+ *
+ * <p>Start with {@link io.millrace.broker.net.NettyServer}, which builds the pipeline. A request
+ * passes through {@code InboundGate}, the frame decoder and {@code RequestDispatcher}. Its response
+ * leaves through {@code NettyResponder} and {@code ResponseWriter}. See docs/inside/network.md.
+ */
+package io.millrace.broker.net;

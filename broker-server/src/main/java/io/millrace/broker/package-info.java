@@ -1,0 +1,8 @@
+/**
+ * Creates, starts and stops a broker. This package contains only wiring.
+ *
+ * <p>Start with {@link io.millrace.broker.Broker} for the startup and shutdown order. The {@code
+ * *Layer} classes create the components of each subsystem, and {@link
+ * io.millrace.broker.BrokerMain} runs a broker as a process.
+ */
+package io.millrace.broker;

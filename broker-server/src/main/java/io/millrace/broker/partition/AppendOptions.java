@@ -1,0 +1,24 @@
+package io.millrace.broker.partition;
+
+/**
+ * The conditions that a producer attaches to a batch.
+ *
+ * @param expectedTerm the required leader term, or 0 for any
+ * @param resume true if the producer has no other unresolved batch here and may skip sequences
+ * @param retry null unless an earlier attempt may have stored the batch
+ */
+public record AppendOptions(long expectedTerm, boolean resume, Retry retry) {
+
+  /**
+   * When a retried batch was created. The age is correct even if the producer's clock is wrong. The
+   * timestamp is correct even if the producer was suspended or the request was delayed.
+   */
+  public record Retry(long ageMillis, long createdMillis) {}
+
+  /** Returns the earliest time at which the batch may have been stored, or the maximum long. */
+  long maybeStoredSince(long nowMillis) {
+    return retry == null
+        ? Long.MAX_VALUE
+        : Math.min(retry.createdMillis, nowMillis - retry.ageMillis);
+  }
+}

@@ -1,0 +1,7 @@
+/**
+ * Framing of requests and responses. Internal API.
+ *
+ * <p>Start with the byte layout in {@link io.millrace.protocol.frame.FrameFormat}. {@code Frames}
+ * encodes, {@code FrameDecoder} decodes, and {@code ApiKind} lists the requests.
+ */
+package io.millrace.protocol.frame;
