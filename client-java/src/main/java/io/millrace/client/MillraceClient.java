@@ -64,7 +64,7 @@ public final class MillraceClient implements AutoCloseable {
   private final ClientContext context;
   private final Admin admin;
   private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
-  private final Set<ReaderImpl> readers = ConcurrentHashMap.newKeySet();
+  private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
   private final Set<GroupMember> consumers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
   private final AtomicBoolean closeBegun = new AtomicBoolean();
@@ -164,9 +164,25 @@ public final class MillraceClient implements AutoCloseable {
     return producer;
   }
 
-  public Reader reader(ReaderConfig config) {
+  /** Creates a reader of byte arrays with default settings. */
+  public Reader<byte[], byte[]> reader() {
+    return reader(Serdes.bytes(), Serdes.bytes());
+  }
+
+  /** Creates a reader of byte arrays. */
+  public Reader<byte[], byte[]> reader(ReaderConfig config) {
+    return reader(config, Serdes.bytes(), Serdes.bytes());
+  }
+
+  /** Creates a reader with default settings. */
+  public <K, V> Reader<K, V> reader(Serde<K> keySerde, Serde<V> valueSerde) {
+    return reader(ReaderConfig.builder().build(), keySerde, valueSerde);
+  }
+
+  /** Creates a reader. It has no partitions until the application assigns some. */
+  public <K, V> Reader<K, V> reader(ReaderConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
-    ReaderImpl reader = new ReaderImpl(context, Checks.notNull("config", config), readers::remove);
+    Reader<K, V> reader = new ReaderImpl<>(context, config, keySerde, valueSerde, readers::remove);
     readers.add(reader);
     if (closeBegun.get()) {
       reader.close();
@@ -251,7 +267,7 @@ public final class MillraceClient implements AutoCloseable {
 
       producer.close(Duration.ofMillis(deadline.remainingMillis()));
     }
-    readers.forEach(ReaderImpl::close);
+    readers.forEach(Reader::close);
     context.close();
     closeDone.countDown();
   }

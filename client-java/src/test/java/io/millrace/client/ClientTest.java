@@ -17,7 +17,6 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
@@ -92,10 +91,10 @@ class ClientTest {
         }
       }
       assertThat(receipts).allMatch(CompletableFuture::isDone);
-      Reader reader = client.reader(new ReaderConfig());
+      Reader<byte[], byte[]> reader = client.reader();
       reader.assignAll("t");
       assertThat(read(reader, 10_000)).hasSize(10_000);
-      assertThat(reader.poll(50)).isEmpty();
+      assertThat(reader.poll(Duration.ofMillis(50))).isEmpty();
     }
   }
 
@@ -265,7 +264,7 @@ class ClientTest {
     try (MillraceClient client = MillraceClient.connect(config)) {
       TopicPartition late = new TopicPartition("late", 0);
       CompletableFuture<RecordMetadata> sent = client.producer().send(to("late", 0, "a"));
-      Reader reader = client.reader(new ReaderConfig());
+      Reader<byte[], byte[]> reader = client.reader();
       reader.assign(List.of(late));
       reader.seek(late, 0);
       var lookup = client.context().offsets().lookUp(Map.of(late, OffsetSpec.latest()), 300);
@@ -289,7 +288,7 @@ class ClientTest {
     }
     try (MillraceClient client =
         MillraceClient.connect(ClientConfig.of(cluster.broker(1).address()))) {
-      Reader reader = client.reader(new ReaderConfig());
+      Reader<byte[], byte[]> reader = client.reader();
       assertThatThrownBy(() -> reader.assignAll("nosuch"))
           .isInstanceOf(UnknownTopicException.class);
     }
@@ -503,15 +502,15 @@ class ClientTest {
   void closedClientRejectsCalls() {
     MillraceClient client = connect();
     Producer<byte[], byte[]> producer = client.producer();
-    Reader reader = client.reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = client.reader();
     get(producer.send(to("t", 0, "a")));
     client.close();
     client.close();
     assertThat(failure(producer.send(to("t", 0, "b")))).isInstanceOf(ClientClosedException.class);
-    assertThatThrownBy(() -> reader.poll(10)).isInstanceOf(ClientClosedException.class);
-    assertThatThrownBy(() -> client.producer()).isInstanceOf(ClientClosedException.class);
-    assertThatThrownBy(() -> client.reader(new ReaderConfig()))
+    assertThatThrownBy(() -> reader.poll(Duration.ofMillis(10)))
         .isInstanceOf(ClientClosedException.class);
+    assertThatThrownBy(() -> client.producer()).isInstanceOf(ClientClosedException.class);
+    assertThatThrownBy(() -> client.reader()).isInstanceOf(ClientClosedException.class);
     assertThat(failure(client.admin().listTopics()).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
   }
 
@@ -522,7 +521,7 @@ class ClientTest {
       MillraceClient client =
           MillraceClient.connect(ClientConfig.of("localhost:" + cluster.broker(1).port()));
       Producer<byte[], byte[]> producer = client.producer();
-      Reader reader = client.reader(new ReaderConfig());
+      Reader<byte[], byte[]> reader = client.reader();
       get(producer.send(to("t", 0, "a")));
       reader.assignAll("t");
       read(reader, 1);

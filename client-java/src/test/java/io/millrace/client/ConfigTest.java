@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.network.ClientSettings;
@@ -25,8 +26,6 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Invalid settings are rejected with a message that gives the value and the limit. */
 class ConfigTest {
-
-  private static final ReaderConfig READER = new ReaderConfig();
 
   private static String[] names(int count) {
     return IntStream.range(0, count).mapToObj(i -> "t" + i).toArray(String[]::new);
@@ -70,10 +69,14 @@ class ConfigTest {
             () -> ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(86400)).build(),
             "deliveryTimeout is 86400000",
             "1 to 43200000"),
-        refused(() -> READER.withPrefetchRecords(0), "prefetchRecords is 0"),
-        refused(() -> READER.withMaxPollRecords(2_000), "maxPollRecords is 2000", "1 to 1000"),
-        refused(() -> READER.withMinBytes(1 << 30), "minBytes"),
-        refused(() -> READER.withOnLost(null), "onLost is null"),
+        refused(() -> Prefetch.of(0), "prefetch records is 0"),
+        refused(
+            () -> Prefetch.of(1_000).withMaxPollRecords(2_000),
+            "maxPollRecords is 2000",
+            "1 to 1000"),
+        refused(() -> ReaderConfig.builder().minBytes(1 << 30).build(), "minBytes"),
+        refused(
+            () -> ReaderConfig.builder().dataLossPolicy(null).build(), "dataLossPolicy is null"),
         refused(() -> ConsumerConfig.builder("g").build(), "number of topics and patterns is 0"),
         refused(() -> ConsumerConfig.builder("g", names(500)).build(), "500", "499", "pattern"),
         refused(
@@ -124,8 +127,8 @@ class ConfigTest {
 
   @Test
   void fewerPrefetchedRecordsLowerThoseOfAPoll() {
-    assertThat(READER.withPrefetchRecords(10).maxPollRecords()).isEqualTo(10);
-    assertThat(READER.withPrefetchRecords(10_000).maxPollRecords()).isEqualTo(500);
+    assertThat(Prefetch.of(10).maxPollRecords()).isEqualTo(10);
+    assertThat(Prefetch.of(10_000).maxPollRecords()).isEqualTo(500);
   }
 
   @ParameterizedTest

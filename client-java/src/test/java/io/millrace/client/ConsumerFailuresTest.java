@@ -12,7 +12,6 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
@@ -66,7 +65,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     await().until(() -> committed("one", 0) == 2);
     await().until(() -> committed("one.g.retry-2", 0) == 1);
 
-    Reader reader = client.reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = client.reader();
     reader.assignAll("one.g.dlq");
     ConsumerRecord<byte[], byte[]> dead = Records.read(reader, 1).get(0);
     FailureHeaders headers = FailureHeaders.of(dead);

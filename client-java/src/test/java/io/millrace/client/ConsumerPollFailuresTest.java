@@ -15,7 +15,6 @@ import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
@@ -248,7 +247,7 @@ class ConsumerPollFailuresTest extends ConsumerFixture {
     assertThat(consumer.stats().toRetryTopics()).isEqualTo(2);
     consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isEqualTo(2);
-    Reader reader = client.reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = client.reader();
     reader.assignAll("one.g.dlq");
     FailureHeaders headers = FailureHeaders.of(Records.read(reader, 1).get(0));
     assertThat(headers.attempts()).isEqualTo(6);

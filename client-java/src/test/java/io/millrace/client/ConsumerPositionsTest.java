@@ -57,7 +57,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     produce("t", 1, 100, 5);
     await().until(() -> seen.size() == 5);
     assertThat(seen).isEqualTo(numbers(100, 5));
-    assertThat(consumer.health()).contains("t-0: position 0; held");
+    assertThat(consumer.health()).contains("t-0: position 0; paused");
     await().until(() -> consumer.health().contains("5 partitions are caught up"));
     consumer.resume(List.of(T0));
     await().until(() -> seen.size() == 10);

@@ -8,6 +8,7 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.network.ClientSettings;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -69,11 +70,12 @@ public final class Records {
   }
 
   /** Polls until at least {@code count} records have arrived. */
-  public static List<ConsumerRecord<byte[], byte[]>> read(Reader reader, int count) {
+  public static List<ConsumerRecord<byte[], byte[]>> read(
+      Reader<byte[], byte[]> reader, int count) {
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(WAIT_SECONDS);
     while (records.size() < count) {
-      records.addAll(reader.poll(200));
+      records.addAll(reader.poll(Duration.ofMillis(200)));
       if (System.nanoTime() - deadline > 0) {
         throw new AssertionError(
             records.size()

@@ -6,10 +6,8 @@ import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
@@ -423,13 +421,13 @@ class BitFlipIT extends DiskFaultCluster {
   /** Asserts that reading from the earliest offset returns exactly this range. */
   private void assertReadable(long first, long last) {
     try (MillraceClient client = connect();
-        Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+        Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long expected = first;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (expected <= last) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           assertThat(record.offset()).isEqualTo(expected);
           assertThat(new String(record.value(), StandardCharsets.UTF_8))
               .isEqualTo(acknowledged.get(expected++));

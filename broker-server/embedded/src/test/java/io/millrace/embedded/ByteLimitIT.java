@@ -5,11 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -103,14 +101,14 @@ class ByteLimitIT {
   }
 
   private long endOfReading(MillraceClient client) {
-    try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long end = reader.endOffsets().values().iterator().next();
       long next = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next < end) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (var record : reader.poll(500)) {
+        for (var record : reader.poll(Duration.ofMillis(500))) {
           next = record.offset() + 1;
         }
       }

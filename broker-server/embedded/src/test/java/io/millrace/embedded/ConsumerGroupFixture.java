@@ -9,7 +9,6 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.TopicPartition;
@@ -102,7 +101,7 @@ abstract class ConsumerGroupFixture {
   }
 
   List<ConsumerRecord<byte[], byte[]>> readAll(String name) {
-    try (Reader reader = client.reader(new ReaderConfig())) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(name);
       Map<TopicPartition, Long> ends = reader.endOffsets();
       List<ConsumerRecord<byte[], byte[]>> all = new ArrayList<>();
@@ -110,7 +109,7 @@ abstract class ConsumerGroupFixture {
           .atMost(LONG)
           .until(
               () -> {
-                all.addAll(reader.poll(100));
+                all.addAll(reader.poll(Duration.ofMillis(100)));
                 return ends.entrySet().stream()
                     .allMatch(e -> reader.position(e.getKey()) >= e.getValue());
               });

@@ -12,11 +12,9 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -162,7 +160,8 @@ abstract class DiskFaultCluster {
     return await(
         broker,
         "refilled replica",
-        r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getRecovery().contains("repaired after"));
+        r ->
+            r.getHealth() == ReplicaHealth.HEALTH_OK && r.getRecovery().contains("repaired after"));
   }
 
   void awaitAllOk() {
@@ -224,13 +223,13 @@ abstract class DiskFaultCluster {
 
   void readAll() {
     try (MillraceClient client = connect();
-        Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+        Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long next = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next <= acknowledged.lastKey()) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           assertThat(record.offset()).isEqualTo(next++);
           String expected = acknowledged.get(record.offset());
           if (expected != null) {

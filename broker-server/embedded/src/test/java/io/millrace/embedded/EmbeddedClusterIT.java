@@ -4,11 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -68,16 +66,16 @@ class EmbeddedClusterIT {
       }
     }
     List<List<String>> values = List.of(new ArrayList<>(), new ArrayList<>());
-    try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll("orders");
       while (values.get(0).size() + values.get(1).size() < records) {
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(5000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(5000))) {
           List<String> partition = values.get(record.partition());
           assertThat(record.offset()).isEqualTo(partition.size());
           partition.add(new String(record.value(), StandardCharsets.UTF_8));
         }
       }
-      assertThat(reader.poll(200)).isEmpty();
+      assertThat(reader.poll(Duration.ofMillis(200))).isEmpty();
     }
     for (int p = 0; p < 2; p++) {
       List<String> expected = new ArrayList<>();

@@ -10,11 +10,9 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -383,13 +381,13 @@ class FullDiskIT {
 
   private int read(String topic) {
     try (MillraceClient client = connect();
-        Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+        Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(topic);
       int seen = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (seen == 0 || reader.endOffsets().values().stream().anyMatch(end -> end > 0)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        List<ConsumerRecord<byte[], byte[]>> records = reader.poll(500);
+        List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(500));
         seen += records.size();
         long end = reader.endOffsets().values().stream().mapToLong(Long::longValue).sum();
         if (!records.isEmpty() && records.get(records.size() - 1).offset() + 1 >= end) {

@@ -4,11 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -132,11 +130,11 @@ class MinorityIT {
 
   private static void verify(MillraceClient client, Map<String, Outcome> outcomes) {
     Map<String, Integer> seen = new HashMap<>();
-    try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long end = reader.endOffsets().values().iterator().next();
       for (long next = 0; next < end; ) {
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(1000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(1000))) {
           assertThat(record.offset()).isEqualTo(next++);
           seen.merge(new String(record.value(), StandardCharsets.UTF_8), 1, Integer::sum);
         }

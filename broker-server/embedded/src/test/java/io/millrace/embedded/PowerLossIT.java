@@ -5,11 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -148,14 +146,14 @@ class PowerLossIT {
           "leader of partition " + p, 30_000, () -> cluster.leaderOf(TOPIC, partition) != 0);
     }
     try (MillraceClient client = connect(cluster);
-        Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+        Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       Map<String, Integer> seen = new HashMap<>();
       long[] next = new long[PARTITIONS];
       long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
       while (!complete(next, reader)) {
         assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(500)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           String value = new String(record.value(), StandardCharsets.UTF_8);
           assertThat(record.offset()).as("dense offsets").isEqualTo(next[record.partition()]++);
           assertThat(seen.merge(value, 1, Integer::sum)).as("copies of " + value).isEqualTo(1);
@@ -174,7 +172,7 @@ class PowerLossIT {
     }
   }
 
-  private boolean complete(long[] next, Reader reader) {
+  private boolean complete(long[] next, Reader<byte[], byte[]> reader) {
     return reader.endOffsets().entrySet().stream()
         .allMatch(end -> next[end.getKey().partition()] >= end.getValue());
   }

@@ -188,10 +188,12 @@ class RetentionIT {
   void whoIsOvertakenIsToldExactlyHowManyRecordsAreGone() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 5_000);
-    ReaderConfig config = new ReaderConfig().withPrefetchRecords(5);
-    try (Reader told = client.reader(config);
-        Reader skipping = client.reader(config.withOnLost(DataLossPolicy.SKIP))) {
-      for (Reader reader : List.of(told, skipping)) {
+    ReaderConfig config = ReaderConfig.builder().prefetch(5).build();
+    try (Reader<byte[], byte[]> told = client.reader(config);
+        Reader<byte[], byte[]> skipping =
+            client.reader(
+                ReaderConfig.builder().prefetch(5).dataLossPolicy(DataLossPolicy.SKIP).build())) {
+      for (Reader<byte[], byte[]> reader : List.of(told, skipping)) {
         reader.assign(List.of(PARTITION));
         reader.seek(PARTITION, 0);
         assertThat(poll(reader)).isPositive();
@@ -391,14 +393,14 @@ class RetentionIT {
     return offset(OffsetSpec.latest());
   }
 
-  private static int poll(Reader reader) {
-    List<ConsumerRecord<byte[], byte[]>> records = reader.poll(5000);
+  private static int poll(Reader<byte[], byte[]> reader) {
+    List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(5000));
     return records.size();
   }
 
   /** Records that can be read from an offset to the end. */
   private int readFrom(long offset) {
-    try (Reader reader = client.reader(new ReaderConfig())) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assign(List.of(PARTITION));
       reader.seek(PARTITION, offset);
       long end = reader.endOffsets().get(PARTITION);

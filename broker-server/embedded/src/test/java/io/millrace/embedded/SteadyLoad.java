@@ -3,15 +3,14 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -120,13 +119,13 @@ final class SteadyLoad implements AutoCloseable {
   /** Reads everything: acknowledged records are there once at their offset, in order. */
   void verify(MillraceClient client) {
     List<Integer> log = new ArrayList<>();
-    try (Reader reader = client.reader(new ReaderConfig().withStart(OffsetSpec.earliest()))) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(topic);
       long end = reader.endOffsets().values().iterator().next();
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(END_MILLIS);
       while (log.size() < end) {
         assertThat(System.nanoTime()).as("reading to the end in time").isLessThan(deadline);
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(1000)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(1000))) {
           assertThat(record.offset()).as("offsets are dense").isEqualTo(log.size());
           String text = new String(record.value(), StandardCharsets.UTF_8);
           log.add(Integer.parseInt(text.substring(1)));

@@ -1,9 +1,9 @@
 package io.millrace.client.consumer;
 
-/** What a reader does when records that it has not read were deleted by retention. */
+/** What to do when retention has deleted records that were not read yet. */
 public enum DataLossPolicy {
-  /** {@code poll} throws {@link io.millrace.client.errors.RecordsLostException}. */
+  /** Stop the partition with a {@link io.millrace.client.errors.RecordsLostException}. */
   FAIL,
-  /** Goes on at the log start; the number is logged, counted and shown by {@code health}. */
+  /** Log and count the lost records, then continue at the log start offset. */
   SKIP
 }

@@ -1,21 +1,30 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
+import java.util.Objects;
 
 /**
- * How much a consumer holds at once.
+ * Flow-control limits of a consumer or reader, for example {@code
+ * Prefetch.of(200).withMaxPollRecords(50)}.
  *
- * @param records handed over and not processed, at most, over all partitions of this consumer;
- *     queued ones included. At least as many as workers, or some of them have nothing to do
- * @param perPartition the same for one partition; 0 = no cap of its own
- * @param bytes fetched and not handed over, as fetched (compressed), plus one batch per broker
- * @param maxPollRecords that one poll returns, at most
+ * <p>Partitions share the limits fairly. A partition that is the only busy one can use at least
+ * seven eighths of {@code records}. The rest is reserved so that the others can always start.
+ *
+ * @param records the maximum number of delivered but unacknowledged records over all partitions,
+ *     including those queued for a worker. Keep it well above the number of workers. Default:
+ *     1,000.
+ * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
+ * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
+ *     flight may exceed it by one batch. Default: 32 MiB.
+ * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
+ *     500.
  */
 public record Prefetch(int records, int perPartition, long bytes, int maxPollRecords) {
 
   public static final int DEFAULT_RECORDS = 1_000;
-  public static final long DEFAULT_BYTES = 32L << 20;
-  public static final int DEFAULT_MAX_POLL_RECORDS = 500;
+  private static final long DEFAULT_BYTES = 32L << 20;
+  private static final int DEFAULT_MAX_POLL_RECORDS = 500;
 
   public Prefetch {
     Checks.atLeast("prefetch records", records, 1);
@@ -24,19 +33,43 @@ public record Prefetch(int records, int perPartition, long bytes, int maxPollRec
     Checks.between("maxPollRecords", maxPollRecords, 1, records);
   }
 
+  /** Returns a limit of {@code records}, with defaults for the other values. */
   public static Prefetch of(int records) {
-    return new Prefetch(
-        records, 0, DEFAULT_BYTES, Math.max(1, Math.min(records, DEFAULT_MAX_POLL_RECORDS)));
+    return new Prefetch(records, 0, DEFAULT_BYTES, Math.min(records, DEFAULT_MAX_POLL_RECORDS));
   }
 
+  /** Reads the prefetch keys. {@code prefetch.records} defaults to at least two polls. */
+  static Prefetch from(ConfigProperties properties) {
+    var values =
+        new Object() {
+          Integer records;
+          Integer maxPoll;
+          int perPartition;
+          long bytes = DEFAULT_BYTES;
+        };
+    properties
+        .integer("prefetch.records", value -> values.records = value)
+        .integer("prefetch.records.per.partition", value -> values.perPartition = value)
+        .longValue("prefetch.bytes", value -> values.bytes = value)
+        .integer("max.poll.records", value -> values.maxPoll = value);
+    int twoPolls =
+        values.maxPoll == null ? 0 : (int) Math.min(Integer.MAX_VALUE, 2L * values.maxPoll);
+    int records = Objects.requireNonNullElse(values.records, Math.max(DEFAULT_RECORDS, twoPolls));
+    int maxPoll = Objects.requireNonNullElse(values.maxPoll, of(records).maxPollRecords);
+    return new Prefetch(records, values.perPartition, values.bytes, maxPoll);
+  }
+
+  /** Returns a copy with another limit for each partition. */
   public Prefetch withPerPartition(int perPartition) {
     return new Prefetch(records, perPartition, bytes, maxPollRecords);
   }
 
+  /** Returns a copy with another limit for buffered bytes. */
   public Prefetch withBytes(long bytes) {
     return new Prefetch(records, perPartition, bytes, maxPollRecords);
   }
 
+  /** Returns a copy with another limit for one poll. */
   public Prefetch withMaxPollRecords(int maxPollRecords) {
     return new Prefetch(records, perPartition, bytes, maxPollRecords);
   }

@@ -1,78 +1,113 @@
 package io.millrace.client.consumer;
 
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.LogTruncatedException;
+import io.millrace.client.errors.OffsetOutOfRangeException;
+import io.millrace.client.errors.RecordsLostException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 
 /**
- * Reads assigned partitions from a position that lives in memory only.
+ * Reads manually assigned partitions, without a consumer group and without committing offsets. Use
+ * it for replay and bounded batch reads. It corresponds to a {@code KafkaConsumer} with {@code
+ * assign}.
  *
- * <p>Records returned by one {@code poll} count as processed when the next {@code poll} begins. The
- * reader fetches ahead while the application works, as long as records handed over or waiting here
- * stay below {@link ReaderConfig#prefetchRecords()}.
+ * <p>This example prints the records of the last hour and then stops:
  *
- * <p>Threads: one thread at a time, like a cursor. Only {@link #wakeup}, {@link #health}, {@link
- * #recordsLost} and {@link #close} may come from another thread.
+ * <pre>{@code
+ * try (Reader<String, String> reader = client.reader(Serdes.string(), Serdes.string())) {
+ *   List<TopicPartition> partitions = reader.assignAll("orders");
+ *   reader.seek(partitions, OffsetSpec.atTime(Instant.now().minusSeconds(3600)));
+ *   Map<TopicPartition, Long> ends = reader.endOffsets();
+ *   while (partitions.stream().anyMatch(p -> reader.position(p) < ends.get(p))) {
+ *     for (ConsumerRecord<String, String> record : reader.poll(Duration.ofSeconds(1))) {
+ *       System.out.println(record.key() + " = " + record.value());
+ *     }
+ *   }
+ * }
+ * }</pre>
  *
- * <p>Errors: brokers that are down, moving or not ready are retried quietly; {@link #health} says
- * why nothing arrives. {@code poll} throws what needs a decision, again on each call until the
- * partition is sought or unassigned: {@link io.millrace.client.errors.RecordsLostException}, {@link
- * io.millrace.client.errors.LogTruncatedException}, {@link
- * io.millrace.client.errors.OffsetOutOfRangeException}, {@link
- * io.millrace.client.errors.UnreadableBatchException}, {@link
- * io.millrace.client.errors.UnknownTopicException}. Records of other partitions are not lost by it.
+ * <p>The reader fetches ahead in the background, within its {@link Prefetch} limits. It retries
+ * network errors and follows leader changes. {@link #health} shows why no records are arriving.
+ *
+ * <p>A reader is not thread-safe, except for {@link #wakeup}, {@link #health}, {@link #recordsLost}
+ * and {@link #close}.
+ *
+ * @param <K> the key type
+ * @param <V> the value type
  */
-public interface Reader extends AutoCloseable {
+public interface Reader<K, V> extends AutoCloseable {
 
   /**
-   * Replaces the assignment. Partitions kept from the last one keep their position; new ones begin
-   * at {@link ReaderConfig#start()} unless sought before the first poll, and so do those whose
-   * topic was not there, or was deleted and made again.
+   * Replaces the assignment. Partitions that stay assigned keep their positions. New partitions,
+   * and those of a recreated topic, begin at {@link ReaderConfig#start}.
    */
   void assign(Collection<TopicPartition> partitions);
 
-  /** Assigns all partitions of a topic; waits for its metadata. */
+  /**
+   * Replaces the assignment with all partitions of a topic and returns them. Waits for metadata.
+   *
+   * @throws UnknownTopicException if the topic does not exist
+   */
   List<TopicPartition> assignAll(String topic);
 
+  /** Returns the assigned partitions. */
   List<TopicPartition> assignment();
 
+  /**
+   * Sets the next offset to read and clears the partition's error.
+   *
+   * @throws IllegalArgumentException if the partition is not assigned
+   */
   void seek(TopicPartition partition, long offset);
 
-  /** Empty = all assigned. The offset is looked up in the background. */
-  void seekToEarliest(Collection<TopicPartition> partitions);
-
-  /** Empty = all assigned. The end is the committed end at the time of the look-up. */
-  void seekToLatest(Collection<TopicPartition> partitions);
-
-  /** To the first record with a timestamp at or after this; the end when there is none. */
-  void seekToTime(Collection<TopicPartition> partitions, long timestampMillis);
+  /**
+   * Seeks to the beginning, the end or a timestamp. The offsets are looked up in the background;
+   * call {@link #position} to wait for them.
+   *
+   * @throws IllegalArgumentException if a partition is not assigned
+   */
+  void seek(Collection<TopicPartition> partitions, OffsetSpec position);
 
   /**
-   * Returns as soon as there are records, at the latest after {@code timeoutMillis} with an empty
-   * list. Also returns empty after {@link #wakeup}, and when the thread is interrupted, which stays
-   * set.
+   * Returns records as soon as any are available, in offset order within each partition. Returns an
+   * empty list after the timeout, a {@link #wakeup} or an interrupt. The interrupt flag stays set.
+   *
+   * <p>Each exception below stops one partition until it is unassigned or the application seeks.
+   * Later polls return the records of the other partitions, and throw again when there are none.
+   *
+   * @throws RecordsLostException if retention has deleted the next record; see {@link
+   *     DataLossPolicy}
+   * @throws OffsetOutOfRangeException if the position is above the high watermark
+   * @throws LogTruncatedException if records that were already read are no longer in the log
+   * @throws UnreadableBatchException if a batch cannot be decoded or a record cannot be
+   *     deserialized. Seek to its {@code nextOffset()} to skip it.
+   * @throws UnknownTopicException if the topic or partition does not exist
    */
-  List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis);
+  List<ConsumerRecord<K, V>> poll(Duration timeout);
 
-  /** Ends a poll that waits, or else the next one. */
+  /** Makes the current or next waiting {@link #poll} return at once. */
   void wakeup();
 
-  /** The offset that {@code poll} will return next; waits for a look-up under way. */
+  /** Returns the next offset to read. Waits up to the request timeout for a pending lookup. */
   long position(TopicPartition partition);
 
-  /** The committed ends, asked from the leaders now. */
+  /** Requests the current high watermarks of the assigned partitions and waits for them. */
   Map<TopicPartition, Long> endOffsets();
 
-  /**
-   * How many records were skipped because retention had deleted them; see {@link
-   * DataLossPolicy#SKIP}.
-   */
+  /** Returns how many deleted records were skipped under {@link DataLossPolicy#SKIP}. */
   long recordsLost();
 
-  /** One line per partition: position, what it waits for, and the last error. */
+  /** Returns one line per partition with its position, current activity and last error. */
   String health();
 
+  /** Stops fetching. A waiting {@link #poll} throws {@link ClientClosedException}. */
   @Override
   void close();
 }

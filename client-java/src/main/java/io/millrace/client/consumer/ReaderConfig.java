@@ -2,181 +2,187 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
+import java.time.Duration;
+import java.util.Properties;
 
 /**
- * Settings of a {@link Reader}.
+ * The immutable settings of a {@link Reader}. {@link Builder} documents each of them.
  *
- * @param prefetchRecords records handed over and not processed, or fetched ahead, at most; a whole
- *     batch more can wait here, kept back
- * @param prefetchBytes the same in bytes as fetched (compressed), plus one batch per broker
- * @param maxPollRecords records that one {@code poll} returns at most; at most prefetchRecords.
- *     Below it the rest is fetched while the application works
- * @param maxBytes of one fetch response
- * @param maxWaitMillis how long a broker waits for minBytes
- * @param minBytes of one fetch response, unless maxWaitMillis is over
- * @param maxDecompressedBytes a batch that decompresses to more is reported as unreadable
- * @param start where partitions begin that are assigned and not sought
+ * <pre>{@code
+ * ReaderConfig config = ReaderConfig.builder().start(OffsetSpec.latest()).prefetch(5_000).build();
+ * }</pre>
  */
-public record ReaderConfig(
-    int prefetchRecords,
-    long prefetchBytes,
-    int maxPollRecords,
-    int maxBytes,
-    int maxWaitMillis,
-    int minBytes,
-    int maxDecompressedBytes,
-    DataLossPolicy onLost,
-    OffsetSpec start) {
+public final class ReaderConfig {
 
-  public static final int DEFAULT_PREFETCH_RECORDS = 1_000;
-  public static final long DEFAULT_PREFETCH_BYTES = 32L << 20;
-  public static final int DEFAULT_MAX_POLL_RECORDS = 500;
-  public static final int DEFAULT_MAX_BYTES = 8 << 20;
-  public static final int DEFAULT_MAX_WAIT_MILLIS = 500;
-  public static final int DEFAULT_MIN_BYTES = 1;
-  public static final int DEFAULT_MAX_DECOMPRESSED_BYTES = 64 << 20;
+  private enum Start {
+    EARLIEST,
+    LATEST
+  }
 
-  public ReaderConfig {
-    Checks.atLeast("prefetchRecords", prefetchRecords, 1);
-    Checks.atLeast("prefetchBytes", prefetchBytes, 1);
-    Checks.between("maxPollRecords", maxPollRecords, 1, prefetchRecords);
+  private final OffsetSpec start;
+  private final DataLossPolicy dataLossPolicy;
+  private final Prefetch prefetch;
+  private final int minBytes;
+  private final int maxBytes;
+  private final Duration maxWait;
+  private final int maxDecompressedBytes;
+
+  private ReaderConfig(Builder builder) {
+    start = Checks.notNull("start", builder.start);
+    dataLossPolicy = Checks.notNull("dataLossPolicy", builder.dataLossPolicy);
+    prefetch = Checks.notNull("prefetch", builder.prefetch);
+    minBytes = builder.minBytes;
+    maxBytes = builder.maxBytes;
+    maxWait = builder.maxWait;
+    maxDecompressedBytes = builder.maxDecompressedBytes;
     Checks.between("maxBytes", maxBytes, 1, 1 << 30);
-    Checks.between("maxWaitMillis", maxWaitMillis, 0, 60_000);
     Checks.between("minBytes", minBytes, 0, maxBytes);
+    Checks.millis("maxWait", maxWait, 0, 60_000);
     Checks.atLeast("maxDecompressedBytes", maxDecompressedBytes, 1);
-    Checks.notNull("onLost", onLost);
-    Checks.notNull("start", start);
   }
 
-  public ReaderConfig() {
-    this(
-        DEFAULT_PREFETCH_RECORDS,
-        DEFAULT_PREFETCH_BYTES,
-        DEFAULT_MAX_POLL_RECORDS,
-        DEFAULT_MAX_BYTES,
-        DEFAULT_MAX_WAIT_MILLIS,
-        DEFAULT_MIN_BYTES,
-        DEFAULT_MAX_DECOMPRESSED_BYTES,
-        DataLossPolicy.FAIL,
-        OffsetSpec.earliest());
+  /** Returns a builder with the default settings. */
+  public static Builder builder() {
+    return new Builder();
   }
 
-  /** Lowers maxPollRecords with it where needed. */
-  public ReaderConfig withPrefetchRecords(int prefetchRecords) {
-    int maxPollRecords = Math.max(1, Math.min(this.maxPollRecords, prefetchRecords));
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  /**
+   * Reads the property keys named in {@link Builder}. Other keys are ignored.
+   *
+   * @throws IllegalArgumentException if a value is malformed or out of range
+   */
+  public static ReaderConfig from(Properties properties) {
+    ConfigProperties source = new ConfigProperties(properties);
+    Builder builder = builder().prefetch(Prefetch.from(source));
+    source
+        .enumValue(
+            "auto.offset.reset",
+            Start.class,
+            at -> builder.start(at == Start.LATEST ? OffsetSpec.latest() : OffsetSpec.earliest()))
+        .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
+        .integer("fetch.min.bytes", builder::minBytes)
+        .integer("fetch.max.bytes", builder::maxBytes)
+        .millis("fetch.max.wait.ms", builder::maxWait)
+        .integer("max.decompressed.bytes", builder::maxDecompressedBytes);
+    return builder.build();
   }
 
-  public ReaderConfig withPrefetchBytes(long prefetchBytes) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public OffsetSpec start() {
+    return start;
   }
 
-  public ReaderConfig withMaxPollRecords(int maxPollRecords) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public DataLossPolicy dataLossPolicy() {
+    return dataLossPolicy;
   }
 
-  public ReaderConfig withMaxBytes(int maxBytes) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public Prefetch prefetch() {
+    return prefetch;
   }
 
-  public ReaderConfig withMaxWaitMillis(int maxWaitMillis) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public int minBytes() {
+    return minBytes;
   }
 
-  public ReaderConfig withMinBytes(int minBytes) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public int maxBytes() {
+    return maxBytes;
   }
 
-  public ReaderConfig withMaxDecompressedBytes(int maxDecompressedBytes) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public Duration maxWait() {
+    return maxWait;
   }
 
-  public ReaderConfig withOnLost(DataLossPolicy onLost) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  public int maxDecompressedBytes() {
+    return maxDecompressedBytes;
   }
 
-  public ReaderConfig withStart(OffsetSpec start) {
-    return new ReaderConfig(
-        prefetchRecords,
-        prefetchBytes,
-        maxPollRecords,
-        maxBytes,
-        maxWaitMillis,
-        minBytes,
-        maxDecompressedBytes,
-        onLost,
-        start);
+  /** Builds a {@link ReaderConfig}. Not thread-safe. */
+  public static final class Builder {
+    private OffsetSpec start = OffsetSpec.earliest();
+    private DataLossPolicy dataLossPolicy = DataLossPolicy.FAIL;
+    private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
+    private int minBytes = 1;
+    private int maxBytes = 8 << 20;
+    private Duration maxWait = Duration.ofMillis(500);
+    private int maxDecompressedBytes = 64 << 20;
+
+    private Builder() {}
+
+    /**
+     * Sets where newly assigned partitions begin ({@code auto.offset.reset}). Default: earliest.
+     */
+    public Builder start(OffsetSpec start) {
+      this.start = start;
+      return this;
+    }
+
+    /**
+     * Sets the reaction to deleted records ({@code data.loss.policy}). Default: {@code FAIL}, so
+     * that a replay is never silently incomplete. Consumers default to {@code SKIP}.
+     */
+    public Builder dataLossPolicy(DataLossPolicy dataLossPolicy) {
+      this.dataLossPolicy = dataLossPolicy;
+      return this;
+    }
+
+    /**
+     * Sets the flow-control limits ({@code prefetch.records}, {@code
+     * prefetch.records.per.partition}, {@code prefetch.bytes} and {@code max.poll.records}). Each
+     * poll acknowledges the records of the previous one.
+     */
+    public Builder prefetch(Prefetch prefetch) {
+      this.prefetch = prefetch;
+      return this;
+    }
+
+    /** Short for {@code prefetch(Prefetch.of(records))}. */
+    public Builder prefetch(int records) {
+      return prefetch(Prefetch.of(records));
+    }
+
+    /**
+     * Sets how many bytes a broker waits for once the reader has caught up ({@code
+     * fetch.min.bytes}). Default: 1.
+     */
+    public Builder minBytes(int minBytes) {
+      this.minBytes = minBytes;
+      return this;
+    }
+
+    /**
+     * Sets the maximum size of a fetch response ({@code fetch.max.bytes}). A single larger batch is
+     * still returned. Default: 8 MiB.
+     */
+    public Builder maxBytes(int maxBytes) {
+      this.maxBytes = maxBytes;
+      return this;
+    }
+
+    /**
+     * Sets how long a broker waits for {@code minBytes}, up to a minute ({@code
+     * fetch.max.wait.ms}). Default: 500 ms.
+     */
+    public Builder maxWait(Duration maxWait) {
+      this.maxWait = maxWait;
+      return this;
+    }
+
+    /**
+     * Sets the decompressed size above which a batch is reported as unreadable ({@code
+     * max.decompressed.bytes}). Default: 64 MiB.
+     */
+    public Builder maxDecompressedBytes(int maxDecompressedBytes) {
+      this.maxDecompressedBytes = maxDecompressedBytes;
+      return this;
+    }
+
+    /**
+     * Creates the configuration.
+     *
+     * @throws IllegalArgumentException if a value is out of range
+     */
+    public ReaderConfig build() {
+      return new ReaderConfig(this);
+    }
   }
 }

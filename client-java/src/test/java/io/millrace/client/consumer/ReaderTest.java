@@ -80,13 +80,13 @@ class ReaderTest {
     }
   }
 
-  private Reader reader(ReaderConfig config, TopicPartition... partitions) {
-    Reader reader = client.reader(config);
+  private Reader<byte[], byte[]> reader(ReaderConfig config, TopicPartition... partitions) {
+    Reader<byte[], byte[]> reader = client.reader(config);
     reader.assign(List.of(partitions));
     return reader;
   }
 
-  private Reader reader(ReaderConfig config) {
+  private Reader<byte[], byte[]> reader(ReaderConfig config) {
     return reader(config, T0);
   }
 
@@ -109,7 +109,7 @@ class ReaderTest {
     List<Header> headers = List.of(new Header("h", bytes("x")));
     Records.get(
         client.producer().send(new ProducerRecord<>("t", 0, bytes("k"), bytes("v"), headers, 77L)));
-    ConsumerRecord<byte[], byte[]> record = read(reader(new ReaderConfig()), 1).get(0);
+    ConsumerRecord<byte[], byte[]> record = read(reader(ReaderConfig.builder().build()), 1).get(0);
     assertThat(record.topic()).isEqualTo("t");
     assertThat(record.partition()).isZero();
     assertThat(record.offset()).isZero();
@@ -122,7 +122,8 @@ class ReaderTest {
   @Test
   void onePartitionComesInOrder() {
     produce(0, 0, 5_000, 700);
-    assertThat(values(read(reader(new ReaderConfig()), 5_000))).isEqualTo(numbers(0, 5_000));
+    assertThat(values(read(reader(ReaderConfig.builder().build()), 5_000)))
+        .isEqualTo(numbers(0, 5_000));
   }
 
   @ParameterizedTest
@@ -134,7 +135,8 @@ class ReaderTest {
         producer.send(to("t", 0, "v" + i));
       }
     }
-    assertThat(values(read(reader(new ReaderConfig()), 300))).isEqualTo(numbers(0, 300));
+    assertThat(values(read(reader(ReaderConfig.builder().build()), 300)))
+        .isEqualTo(numbers(0, 300));
   }
 
   @Test
@@ -142,22 +144,23 @@ class ReaderTest {
     for (int p = 0; p < 6; p++) {
       produce(p, 0, 10, 10);
     }
-    Reader reader = client.reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = client.reader();
     assertThat(reader.assignAll("t")).hasSize(6);
     read(reader, 60);
     for (FetchRequest fetch : fetches()) {
       assertThat(fetch.getPartitionsCount()).isEqualTo(2);
     }
     int before = fetches().size();
-    reader.poll(300);
+    reader.poll(Duration.ofMillis(300));
     // Long polls: three brokers are asked, not again and again.
     assertThat(fetches().size() - before).isLessThanOrEqualTo(6);
   }
 
   @Test
   void newRecordsEndALongPoll() {
-    Reader reader = reader(new ReaderConfig().withMaxWaitMillis(10_000));
-    assertThat(reader.poll(50)).isEmpty();
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().maxWait(Duration.ofMillis(10_000)).build());
+    assertThat(reader.poll(Duration.ofMillis(50))).isEmpty();
     long start = System.nanoTime();
     CompletableFuture.runAsync(() -> produce(0, 0, 1, 1));
     assertThat(values(read(reader, 1))).containsExactly("v0");
@@ -167,21 +170,23 @@ class ReaderTest {
   @Test
   void fetchesAheadWhileTheApplicationWorks() {
     produce(0, 0, 100, 50);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(200).withMaxPollRecords(50));
-    assertThat(reader.poll(5_000)).hasSize(50);
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().prefetch(Prefetch.of(200).withMaxPollRecords(50)).build());
+    assertThat(reader.poll(Duration.ofMillis(5_000))).hasSize(50);
     // No poll from here on: credit is left, so fetches go out by themselves.
     produce(0, 100, 100, 50);
-    await().until(() -> reader.health().contains("150 records wait here for poll"));
+    await().until(() -> reader.health().contains("150 records buffered"));
     assertThat(values(read(reader, 150))).isEqualTo(numbers(50, 150));
   }
 
   @Test
   void creditIsNeverExceeded() {
     produce(0, 0, 400, 7);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(20).withMaxPollRecords(10));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().prefetch(Prefetch.of(20).withMaxPollRecords(10)).build());
     int got = 0;
     while (got < 400) {
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(1_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(1_000));
       assertThat(records.size()).isLessThanOrEqualTo(10);
       got += records.size();
     }
@@ -197,10 +202,10 @@ class ReaderTest {
   @Test
   void batchLargerThanTheCreditIsKeptBack() {
     produce(0, 0, 50, 50);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(3));
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(3).build());
     List<String> all = new ArrayList<>();
     while (all.size() < 50) {
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(2_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(2_000));
       assertThat(records.size()).isBetween(1, 3);
       all.addAll(values(records));
     }
@@ -213,12 +218,13 @@ class ReaderTest {
     for (int p = 0; p < 6; p++) {
       produce(p, 0, 40, 20);
     }
-    Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(4).withMaxWaitMillis(50));
+    Reader<byte[], byte[]> reader =
+        client.reader(ReaderConfig.builder().prefetch(4).maxWait(Duration.ofMillis(50)).build());
     reader.assignAll("t");
     Map<Integer, List<String>> perPartition = new HashMap<>();
     int got = 0;
     while (got < 240) {
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(2_000);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(2_000));
       assertThat(records.size()).as(reader.health()).isBetween(1, 4);
       got += records.size();
       records.forEach(
@@ -240,13 +246,12 @@ class ReaderTest {
         producer.send(to("t", 0, "x".repeat(1_500)));
       }
     }
-    Reader reader =
+    Reader<byte[], byte[]> reader =
         reader(
-            new ReaderConfig()
-                .withPrefetchRecords(10_000)
-                .withMaxPollRecords(1)
-                .withPrefetchBytes(5_000));
-    assertThat(reader.poll(5_000)).hasSize(1);
+            ReaderConfig.builder()
+                .prefetch(Prefetch.of(10_000).withBytes(5_000).withMaxPollRecords(1))
+                .build());
+    assertThat(reader.poll(Duration.ofMillis(5_000))).hasSize(1);
     await().during(200, TimeUnit.MILLISECONDS).until(() -> true);
     for (FetchRequest fetch : fetches()) {
       assertThat(fetch.getInFlightBytes()).isLessThanOrEqualTo(5_000 + 2_000);
@@ -260,26 +265,26 @@ class ReaderTest {
   @Test
   void seeksToOffsetsEndsAndTimes() {
     produce(0, 0, 100, 10);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     reader.seek(T0, 37);
     assertThat(reader.position(T0)).isEqualTo(37);
     assertThat(values(read(reader, 63))).isEqualTo(numbers(37, 63));
-    reader.seekToEarliest(List.of(T0));
+    reader.seek(List.of(T0), OffsetSpec.earliest());
     assertThat(reader.position(T0)).isZero();
     assertThat(values(read(reader, 100))).isEqualTo(numbers(0, 100));
-    reader.seekToLatest(List.of());
+    reader.seek(reader.assignment(), OffsetSpec.latest());
     assertThat(reader.position(T0)).isEqualTo(100);
-    assertThat(reader.poll(50)).isEmpty();
-    reader.seekToTime(List.of(T0), 1_000 + 55);
+    assertThat(reader.poll(Duration.ofMillis(50))).isEmpty();
+    reader.seek(List.of(T0), OffsetSpec.atTime(1_000 + 55));
     assertThat(values(read(reader, 45))).isEqualTo(numbers(55, 45));
-    reader.seekToTime(List.of(T0), 99_999);
+    reader.seek(List.of(T0), OffsetSpec.atTime(99_999));
     assertThat(reader.position(T0)).isEqualTo(100);
     assertThat(reader.endOffsets()).containsExactly(Map.entry(T0, 100L));
   }
 
   @Test
   void whoWaitsForTheEndsHearsThatTheClientIsClosed() {
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.LIST_OFFSETS ? new Fault.Silence(false) : Fault.NONE);
@@ -293,7 +298,8 @@ class ReaderTest {
   @Test
   void startSettingIsUsedForNewPartitions() {
     produce(0, 0, 10, 10);
-    Reader reader = reader(new ReaderConfig().withStart(OffsetSpec.latest()));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().start(OffsetSpec.latest()).build());
     assertThat(reader.position(T0)).isEqualTo(10);
     produce(0, 10, 5, 5);
     assertThat(values(read(reader, 5))).isEqualTo(numbers(10, 5));
@@ -308,18 +314,22 @@ class ReaderTest {
             kind == ApiKind.FETCH && ((FetchRequest) request).getPartitions(0).getPosition() == 0
                 ? new Fault.Delay(400, true)
                 : Fault.NONE);
-    Reader reader = reader(new ReaderConfig());
-    assertThat(reader.poll(100)).isEmpty();
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
+    assertThat(reader.poll(Duration.ofMillis(100))).isEmpty();
     reader.seek(T0, 60);
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));
-    assertThat(reader.poll(600)).isEmpty();
+    assertThat(reader.poll(Duration.ofMillis(600))).isEmpty();
     assertThat(reader.position(T0)).isEqualTo(100);
   }
 
   @Test
   void seekInsideFetchedRecordsRepeatsThem() {
     produce(0, 0, 100, 100);
-    Reader reader = reader(new ReaderConfig().withMaxPollRecords(10));
+    Reader<byte[], byte[]> reader =
+        reader(
+            ReaderConfig.builder()
+                .prefetch(Prefetch.of(Prefetch.DEFAULT_RECORDS).withMaxPollRecords(10))
+                .build());
     assertThat(values(read(reader, 10))).isEqualTo(numbers(0, 10));
     reader.seek(T0, 5);
     assertThat(values(read(reader, 20))).isEqualTo(numbers(5, 20));
@@ -329,7 +339,7 @@ class ReaderTest {
   void assignKeepsPositionsOfPartitionsThatStay() {
     produce(0, 0, 20, 20);
     produce(1, 100, 20, 20);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     read(reader, 20);
     TopicPartition t1 = new TopicPartition("t", 1);
     reader.assign(List.of(T0, t1));
@@ -354,7 +364,7 @@ class ReaderTest {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.FETCH && count[0]++ % 2 == 0 ? Fault.rejectEach(code) : Fault.NONE);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(10).build());
     assertThat(values(read(reader, 50))).isEqualTo(numbers(0, 50));
   }
 
@@ -366,7 +376,7 @@ class ReaderTest {
     produce(0, 0, 1, 1);
     cluster.script(
         (broker, kind, request) -> kind == ApiKind.FETCH ? Fault.reject(code) : Fault.NONE);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     assertThat(pollFailure(reader, MillraceException.class).code()).isEqualTo(code);
     cluster.script((broker, kind, request) -> Fault.NONE);
     reader.seek(T0, 0);
@@ -380,14 +390,14 @@ class ReaderTest {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.FETCH && count[0]++ % 2 == 0 ? new Fault.Drop(true) : Fault.NONE);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(10).build());
     assertThat(values(read(reader, 50))).isEqualTo(numbers(0, 50));
   }
 
   @Test
   void followsTheLeader() {
     produce(0, 0, 10, 10);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     read(reader, 10);
     cluster.moveLeader("t", 0, 2);
     produce(0, 10, 10, 10);
@@ -401,11 +411,12 @@ class ReaderTest {
   @Test
   void silentLeaderIsGivenUpWhenAnotherLeads() {
     produce(0, 0, 10, 10);
-    Reader reader = reader(new ReaderConfig().withMaxWaitMillis(200));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().maxWait(Duration.ofMillis(200)).build());
     read(reader, 10);
     cluster.script(
         (broker, kind, request) -> broker.id() == 1 ? new Fault.Silence(false) : Fault.NONE);
-    reader.poll(300);
+    reader.poll(Duration.ofMillis(300));
     cluster.moveLeader("t", 0, 2);
     try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(to("t", 0, "after"));
@@ -417,30 +428,30 @@ class ReaderTest {
 
   @Test
   void healthSaysWhyNothingArrives() {
-    Reader reader = client.reader(new ReaderConfig());
-    assertThat(reader.health()).isEqualTo("nothing is assigned");
+    Reader<byte[], byte[]> reader = client.reader();
+    assertThat(reader.health()).isEqualTo("no partitions are assigned");
     cluster.moveLeader("t", 0, 0);
     reader.assign(List.of(T0));
     reader.seek(T0, 0);
-    reader.poll(100);
+    reader.poll(Duration.ofMillis(100));
     await()
         .untilAsserted(
             () -> {
-              reader.poll(10);
+              reader.poll(Duration.ofMillis(10));
               assertThat(reader.health()).startsWith("t-0: position 0; ").contains("no leader");
             });
     cluster.moveLeader("t", 0, 2);
     await()
         .untilAsserted(
             () -> {
-              reader.poll(10);
-              assertThat(reader.health()).contains("broker 2 is asked");
+              reader.poll(Duration.ofMillis(10));
+              assertThat(reader.health()).contains("fetching from broker 2");
             });
     cluster.broker(2).stop();
     await()
         .untilAsserted(
             () -> {
-              reader.poll(10);
+              reader.poll(Duration.ofMillis(10));
               assertThat(reader.health()).contains(cluster.broker(2).address());
             });
     cluster.broker(2).start();
@@ -450,21 +461,23 @@ class ReaderTest {
 
   @Test
   void unknownTopicAndPartitionAreThrown() {
-    Reader reader = reader(new ReaderConfig(), new TopicPartition("nosuch", 0));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().build(), new TopicPartition("nosuch", 0));
     UnknownTopicException topic = pollFailure(reader, UnknownTopicException.class);
     assertThat(topic.topic()).isEqualTo("nosuch");
-    Reader other = reader(new ReaderConfig(), T0, new TopicPartition("t", 17));
+    Reader<byte[], byte[]> other =
+        reader(ReaderConfig.builder().build(), T0, new TopicPartition("t", 17));
     UnknownTopicException partition = pollFailure(other, UnknownTopicException.class);
     assertThat(partition.code()).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
     assertThat(partition.getMessage()).contains("17").contains("0 to 5");
-    assertThatThrownBy(() -> client.reader(new ReaderConfig()).assignAll("nosuch"))
+    assertThatThrownBy(() -> client.reader().assignAll("nosuch"))
         .isInstanceOf(UnknownTopicException.class);
   }
 
   @Test
   void deletedTopicIsThrown() {
     produce(0, 0, 5, 5);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     read(reader, 5);
     cluster.deleteTopic("t");
     assertThat(pollFailure(reader, UnknownTopicException.class).getMessage()).contains("deleted");
@@ -474,7 +487,8 @@ class ReaderTest {
   void aTopicMadeAgainIsReadFromItsStartWhenItIsAssignedAnew() {
     produce(0, 0, 5, 5);
     produce(1, 100, 5, 5);
-    Reader reader = reader(new ReaderConfig(), T0, new TopicPartition("t", 1));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().build(), T0, new TopicPartition("t", 1));
     read(reader, 10);
     cluster.deleteTopic("t");
     cluster.createTopic("t", 1);
@@ -485,12 +499,13 @@ class ReaderTest {
     assertThat(values(read(reader, 3))).isEqualTo(numbers(10, 3));
   }
 
-  private static <T extends RuntimeException> T pollFailure(Reader reader, Class<T> type) {
+  private static <T extends RuntimeException> T pollFailure(
+      Reader<byte[], byte[]> reader, Class<T> type) {
     return catchThrowableOfType(
         type,
         () -> {
           for (int i = 0; i < 50; i++) {
-            assertThat(reader.poll(200)).isEmpty();
+            assertThat(reader.poll(Duration.ofMillis(200))).isEmpty();
           }
         });
   }
@@ -498,7 +513,7 @@ class ReaderTest {
   @Test
   void lostRecordsAreThrownWithTheirNumber() {
     produce(0, 0, 100, 10);
-    Reader reader = reader(new ReaderConfig().withPrefetchRecords(10));
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(10).build());
     read(reader, 10);
     cluster.deleteBelow("t", 0, 60);
     List<ConsumerRecord<byte[], byte[]>> before = new ArrayList<>();
@@ -507,7 +522,7 @@ class ReaderTest {
             RecordsLostException.class,
             () -> {
               for (int i = 0; i < 50; i++) {
-                before.addAll(reader.poll(200));
+                before.addAll(reader.poll(Duration.ofMillis(200)));
               }
             });
     // What had been fetched ahead is handed over first.
@@ -516,7 +531,7 @@ class ReaderTest {
     assertThat(lost.logStartOffset()).isEqualTo(60);
     assertThat(lost.recordsLost()).isEqualTo(60 - position);
     assertThat(lost.partition()).isEqualTo(T0);
-    assertThatThrownBy(() -> reader.poll(10)).isSameAs(lost);
+    assertThatThrownBy(() -> reader.poll(Duration.ofMillis(10))).isSameAs(lost);
     assertThat(reader.health()).contains("stopped").contains((60 - position) + " records");
     reader.seek(T0, lost.logStartOffset());
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));
@@ -525,7 +540,8 @@ class ReaderTest {
   @Test
   void lostRecordsAreSkippedAndCountedOnRequest() {
     produce(0, 0, 100, 10);
-    Reader reader = reader(new ReaderConfig().withOnLost(DataLossPolicy.SKIP));
+    Reader<byte[], byte[]> reader =
+        reader(ReaderConfig.builder().dataLossPolicy(DataLossPolicy.SKIP).build());
     cluster.deleteBelow("t", 0, 60);
     reader.seek(T0, 5);
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));
@@ -536,7 +552,7 @@ class ReaderTest {
   @Test
   void positionBeyondTheEndIsThrown() {
     produce(0, 0, 10, 10);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     reader.seek(T0, 1_000);
     OffsetOutOfRangeException failure = pollFailure(reader, OffsetOutOfRangeException.class);
     assertThat(failure.position()).isEqualTo(1_000);
@@ -548,7 +564,7 @@ class ReaderTest {
   @Test
   void truncatedLogIsThrownWithItsRange() {
     produce(0, 0, 30, 10);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     read(reader, 30);
     cluster.truncate("t", 0, 10);
     LogTruncatedException failure = pollFailure(reader, LogTruncatedException.class);
@@ -563,7 +579,7 @@ class ReaderTest {
   void corruptBatchIsFetchedAgainAndThenReported() {
     produce(0, 0, 30, 10);
     cluster.corrupt("t", 0, 1);
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     assertThat(values(read(reader, 10))).isEqualTo(numbers(0, 10));
     UnreadableBatchException failure = pollFailure(reader, UnreadableBatchException.class);
     assertThat(failure.baseOffset()).isEqualTo(10);
@@ -582,14 +598,14 @@ class ReaderTest {
     produce(0, 0, 10, 10);
     produce(1, 100, 10, 10);
     TopicPartition t1 = new TopicPartition("t", 1);
-    Reader reader = reader(new ReaderConfig(), T0, t1);
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build(), T0, t1);
     reader.seek(T0, 1_000);
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     int failures = 0;
     long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(10);
     while ((records.size() < 10 || failures == 0) && System.nanoTime() < deadline) {
       try {
-        records.addAll(reader.poll(200));
+        records.addAll(reader.poll(Duration.ofMillis(200)));
       } catch (OffsetOutOfRangeException e) {
         failures++;
       }
@@ -602,20 +618,21 @@ class ReaderTest {
 
   @Test
   void wakeupEndsThePollThatWaitsOrTheNext() {
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     reader.wakeup();
     long start = System.nanoTime();
-    assertThat(reader.poll(10_000)).isEmpty();
+    assertThat(reader.poll(Duration.ofMillis(10_000))).isEmpty();
     CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS).execute(reader::wakeup);
-    assertThat(reader.poll(10_000)).isEmpty();
+    assertThat(reader.poll(Duration.ofMillis(10_000))).isEmpty();
     assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
   }
 
   @Test
   void closeFromAnotherThreadEndsThePoll() {
-    Reader reader = reader(new ReaderConfig());
+    Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS).execute(reader::close);
-    assertThatThrownBy(() -> reader.poll(10_000)).isInstanceOf(ClientClosedException.class);
+    assertThatThrownBy(() -> reader.poll(Duration.ofMillis(10_000)))
+        .isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> reader.seek(T0, 0)).isInstanceOf(ClientClosedException.class);
     reader.close();
   }

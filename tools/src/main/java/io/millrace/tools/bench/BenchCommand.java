@@ -3,6 +3,7 @@ package io.millrace.tools.bench;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
@@ -254,8 +255,10 @@ public final class BenchCommand {
         }
         SteadyWindow window = window(wanted);
         var config =
-            new ReaderConfig().withPrefetchRecords(prefetch).withMaxPollRecords(prefetch / 4 + 1);
-        try (Reader reader = client.reader(config)) {
+            ReaderConfig.builder()
+                .prefetch(Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1))
+                .build();
+        try (Reader<byte[], byte[]> reader = client.reader(config)) {
           reader.assign(partitions);
           var bench = new ConsumeBench(reader, wanted, connect.requestTimeout(), window);
           context.onSignal(bench::stop, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));

@@ -15,13 +15,14 @@ import java.util.List;
 final class ConsumeBench {
   private static final long POLL_MILLIS = 1_000;
 
-  private final Reader reader;
+  private final Reader<byte[], byte[]> reader;
   private final long records;
   private final Duration idleLimit;
   private final SteadyWindow window;
   private volatile boolean stop;
 
-  ConsumeBench(Reader reader, long records, Duration idleLimit, SteadyWindow window) {
+  ConsumeBench(
+      Reader<byte[], byte[]> reader, long records, Duration idleLimit, SteadyWindow window) {
     this.reader = reader;
     this.records = records;
     this.idleLimit = idleLimit;
@@ -34,7 +35,7 @@ final class ConsumeBench {
     long lastRecordNanos = startNanos;
     while (read < records && !stop) {
       long begin = System.nanoTime();
-      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
       long now = System.nanoTime();
       for (ConsumerRecord<byte[], byte[]> record : polled) {
         window.done(now, now - begin, bytes(record));

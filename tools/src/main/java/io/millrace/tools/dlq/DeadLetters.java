@@ -8,7 +8,6 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
@@ -121,7 +120,7 @@ public final class DeadLetters {
   void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
       throws InterruptedException {
     long left = selection.maxRecords();
-    try (Reader reader = client.reader(new ReaderConfig())) {
+    try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assign(partitions);
       for (TopicPartition tp : partitions) {
         CommittedOffset mark = marks.get(tp);
@@ -129,7 +128,7 @@ public final class DeadLetters {
       }
       long quietSince = System.nanoTime();
       while (partitions.stream().anyMatch(tp -> reader.position(tp) < ends.get(tp))) {
-        List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
+        List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
         if (!polled.isEmpty()) {
           quietSince = System.nanoTime();
         } else if (System.nanoTime() - quietSince > timeout.toNanos()) {

@@ -9,7 +9,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.dispatch.FailurePublisher;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
@@ -79,7 +78,7 @@ final class Redrive {
   private final Set<String> topics;
   private final Set<String> targets = new TreeSet<>();
   private final Set<String> groups = new TreeSet<>();
-  private Reader watch;
+  private Reader<byte[], byte[]> watch;
   private long sent;
   private long returned;
   private boolean stopped;
@@ -96,7 +95,7 @@ final class Redrive {
   Result run(Progress progress) throws InterruptedException {
     try (Producer<byte[], byte[]> producer =
             client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
-        Reader reader = client.reader(new ReaderConfig())) {
+        Reader<byte[], byte[]> reader = client.reader()) {
       watch = reader;
       watchFromNow();
       Throttler throttler = new Throttler(plan.ratePerSecond());
@@ -208,7 +207,8 @@ final class Redrive {
   private void countReturned(long waitMillis) {
     long deadline = System.nanoTime() + waitMillis * 1_000_000;
     do {
-      for (ConsumerRecord<byte[], byte[]> record : watch.poll(Math.min(waitMillis, 200))) {
+      for (ConsumerRecord<byte[], byte[]> record :
+          watch.poll(Duration.ofMillis(Math.min(waitMillis, 200)))) {
         if (run.equals(TextHeaders.text(record.headers(), RUN))) {
           returned++;
         }

@@ -4,6 +4,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.Producer;
@@ -151,11 +152,11 @@ public final class LoadCommand implements Callable<Integer> {
     ExecutorService threads = Executors.newFixedThreadPool(2);
     try (Producer<byte[], byte[]> producer =
             client.producer(producerOptions.config(connect.requestTimeout()));
-        Reader reader =
+        Reader<byte[], byte[]> reader =
             client.reader(
-                new ReaderConfig()
-                    .withPrefetchRecords(PREFETCH_RECORDS)
-                    .withMaxPollRecords(POLL_RECORDS))) {
+                ReaderConfig.builder()
+                    .prefetch(Prefetch.of(PREFETCH_RECORDS).withMaxPollRecords(POLL_RECORDS))
+                    .build())) {
       try {
         reader.assign(partitions);
         partitions.forEach(partition -> reader.seek(partition, starts.get(partition.partition())));

@@ -112,12 +112,12 @@ final class LoadRun {
   }
 
   /** Reads until the ends are reached, or {@link #stopReading}. */
-  void read(Reader reader, Map<Integer, Long> starts) {
+  void read(Reader<byte[], byte[]> reader, Map<Integer, Long> starts) {
     var next = new HashMap<>(starts);
     while (!stopReading && !finished(next)) {
       List<ConsumerRecord<byte[], byte[]>> polled;
       try {
-        polled = reader.poll(POLL_MILLIS);
+        polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
         readerTrouble = "";
       } catch (MillraceException e) {
         readerTrouble = e.getMessage();

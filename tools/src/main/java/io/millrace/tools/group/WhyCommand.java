@@ -19,6 +19,7 @@ import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.dlq.DeadLetters;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -200,10 +201,11 @@ final class WhyCommand implements Callable<Integer> {
   /** Describes the key of the first unprocessed record, or returns an empty string. */
   private static String key(MillraceClient client, OffsetFetchResult each) {
     TopicPartition partition = new TopicPartition(each.getTopic(), each.getPartition());
-    try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(1))) {
+    try (Reader<byte[], byte[]> reader =
+        client.reader(ReaderConfig.builder().prefetch(1).build())) {
       reader.assign(List.of(partition));
       reader.seek(partition, Math.max(each.getOffset(), each.getLogStartOffset()));
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(READ_MILLIS));
       byte[] key = records.isEmpty() ? null : records.get(0).key();
       return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";
     }

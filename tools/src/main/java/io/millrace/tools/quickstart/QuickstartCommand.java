@@ -284,10 +284,11 @@ public final class QuickstartCommand implements Callable<Integer> {
           comparison.got(text(record.key()), text(record.value()));
           lines.write(record, out);
         };
-    try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(PREFETCH_RECORDS));
+    try (Reader<byte[], byte[]> reader =
+            client.reader(ReaderConfig.builder().prefetch(PREFETCH_RECORDS).build());
         OutputStream out = new BufferedOutputStream(Files.newOutputStream(copy))) {
       reader.assign(partitions);
-      reader.seekToEarliest(partitions);
+      reader.seek(partitions, OffsetSpec.earliest());
       new ConsumeRun(reader, compared, out, new ConsumeRun.Limits(ends, 0, READ_IDLE_LIMIT))
           .run(context.progress());
     }

@@ -3,6 +3,7 @@ package io.millrace.tools.records;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.TopicPartition;
@@ -133,8 +134,10 @@ public final class ConsumeCommand implements Callable<Integer> {
       }
       List<TopicPartition> wanted = wanted(client, start);
       var config =
-          new ReaderConfig().withPrefetchRecords(PREFETCH_RECORDS).withMaxPollRecords(POLL_RECORDS);
-      try (Reader reader = client.reader(config)) {
+          ReaderConfig.builder()
+              .prefetch(Prefetch.of(PREFETCH_RECORDS).withMaxPollRecords(POLL_RECORDS))
+              .build();
+      try (Reader<byte[], byte[]> reader = client.reader(config)) {
         // The end is taken before the start, so that --from latest without --follow ends at once.
         Map<TopicPartition, Long> ends = follow ? null : ends(client, wanted);
         requireWithin(start, ends);
@@ -167,7 +170,10 @@ public final class ConsumeCommand implements Callable<Integer> {
   }
 
   private int read(
-      Reader reader, RecordFormat recordFormat, Map<TopicPartition, Long> ends, BrokerWatch watch)
+      Reader<byte[], byte[]> reader,
+      RecordFormat recordFormat,
+      Map<TopicPartition, Long> ends,
+      BrokerWatch watch)
       throws IOException {
     Duration idle = timeout;
     if (idle == null) {
@@ -249,15 +255,16 @@ public final class ConsumeCommand implements Callable<Integer> {
     }
   }
 
-  private static void seek(Reader reader, List<TopicPartition> wanted, StartPoint start) {
+  private static void seek(
+      Reader<byte[], byte[]> reader, List<TopicPartition> wanted, StartPoint start) {
     if (start instanceof StartPoint.Earliest) {
-      reader.seekToEarliest(wanted);
+      reader.seek(wanted, OffsetSpec.earliest());
     } else if (start instanceof StartPoint.Latest) {
-      reader.seekToLatest(wanted);
+      reader.seek(wanted, OffsetSpec.latest());
     } else if (start instanceof StartPoint.AtOffset at) {
       wanted.forEach(partition -> reader.seek(partition, at.offset()));
     } else if (start instanceof StartPoint.AtTime at) {
-      reader.seekToTime(wanted, at.millis());
+      reader.seek(wanted, OffsetSpec.atTime(at.millis()));
     }
   }
 }

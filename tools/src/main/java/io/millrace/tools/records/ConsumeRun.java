@@ -44,7 +44,7 @@ public final class ConsumeRun {
    */
   public record Limits(Map<TopicPartition, Long> ends, long maxRecords, Duration idle) {}
 
-  private final Reader reader;
+  private final Reader<byte[], byte[]> reader;
   private final RecordFormat format;
   private final OutputStream out;
   private final Limits limits;
@@ -55,7 +55,8 @@ public final class ConsumeRun {
   private volatile boolean stop;
   private long records;
 
-  public ConsumeRun(Reader reader, RecordFormat format, OutputStream out, Limits limits) {
+  public ConsumeRun(
+      Reader<byte[], byte[]> reader, RecordFormat format, OutputStream out, Limits limits) {
     this(reader, format, out, limits, () -> "");
   }
 
@@ -63,7 +64,7 @@ public final class ConsumeRun {
    * @param silence asked while no record comes: in words that no broker answers; empty: one does
    */
   public ConsumeRun(
-      Reader reader,
+      Reader<byte[], byte[]> reader,
       RecordFormat format,
       OutputStream out,
       Limits limits,
@@ -101,7 +102,7 @@ public final class ConsumeRun {
                 + ", before the end of "
                 + Formats.count(unfinished.size(), "partition"));
       }
-      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(POLL_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
       if (!polled.isEmpty()) {
         lastRecordNanos = System.nanoTime();
       }

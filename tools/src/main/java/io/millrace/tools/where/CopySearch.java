@@ -183,7 +183,8 @@ final class CopySearch {
       return;
     }
     long began = System.nanoTime();
-    try (Reader reader = client.reader(new ReaderConfig().withOnLost(DataLossPolicy.SKIP))) {
+    try (Reader<byte[], byte[]> reader =
+        client.reader(ReaderConfig.builder().dataLossPolicy(DataLossPolicy.SKIP).build())) {
       reader.assign(left);
       left.forEach(tp -> reader.seek(tp, positions.get(tp)));
       while (!left.isEmpty()) {
@@ -195,7 +196,7 @@ final class CopySearch {
           stopReason = "the search stopped after " + Formats.millis(bounds.time().toMillis());
           return;
         }
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(POLL_MILLIS)) {
+        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(POLL_MILLIS))) {
           inspect(record);
         }
         for (TopicPartition tp : left) {

@@ -151,11 +151,12 @@ public final class WhereCommand implements Callable<Integer> {
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
     TopicPartition tp = location.topicPartition();
-    ReaderConfig one = new ReaderConfig().withPrefetchRecords(1).withOnLost(DataLossPolicy.SKIP);
-    try (Reader reader = client.reader(one)) {
+    ReaderConfig one =
+        ReaderConfig.builder().prefetch(1).dataLossPolicy(DataLossPolicy.SKIP).build();
+    try (Reader<byte[], byte[]> reader = client.reader(one)) {
       reader.assign(List.of(tp));
       reader.seek(tp, location.offset());
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(READ_MILLIS);
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(READ_MILLIS));
       if (records.isEmpty()) {
         throw new CommandException(location + " cannot be read: " + reader.health());
       }

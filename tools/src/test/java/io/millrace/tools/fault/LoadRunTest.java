@@ -15,7 +15,7 @@ class LoadRunTest {
   private final LoadVerifier verifier = new LoadVerifier(1);
   private final LoadRun run = new LoadRun(new LoadRecords("run", "t", 20), verifier, 1, 0);
 
-  private static Reader refusedWith(ErrorCode code) {
+  private static Reader<byte[], byte[]> refusedWith(ErrorCode code) {
     return (Reader)
         Proxy.newProxyInstance(
             Reader.class.getClassLoader(),

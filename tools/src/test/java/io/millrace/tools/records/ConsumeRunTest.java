@@ -3,6 +3,7 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.common.TopicPartition;
@@ -35,7 +36,7 @@ class ConsumeRunTest {
   private static final Duration NO_LIMIT = Duration.ZERO;
 
   /** Hands out prepared polls, then nothing. */
-  private static final class FakeReader implements Reader {
+  private static final class FakeReader implements Reader<byte[], byte[]> {
     final Deque<List<ConsumerRecord<byte[], byte[]>>> polls = new ArrayDeque<>();
     final Map<TopicPartition, Long> positions = new HashMap<>(Map.of(P0, 0L, P1, 0L));
 
@@ -44,7 +45,7 @@ class ConsumeRunTest {
     }
 
     @Override
-    public List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
+    public List<ConsumerRecord<byte[], byte[]>> poll(Duration timeout) {
       List<ConsumerRecord<byte[], byte[]>> records = polls.isEmpty() ? List.of() : polls.remove();
       for (ConsumerRecord<byte[], byte[]> record : records) {
         positions.put(new TopicPartition(record.topic(), record.partition()), record.offset() + 1);
@@ -83,17 +84,7 @@ class ConsumeRunTest {
     }
 
     @Override
-    public void seekToEarliest(Collection<TopicPartition> partitions) {
-      throw new AssertionError();
-    }
-
-    @Override
-    public void seekToLatest(Collection<TopicPartition> partitions) {
-      throw new AssertionError();
-    }
-
-    @Override
-    public void seekToTime(Collection<TopicPartition> partitions, long timestampMillis) {
+    public void seek(Collection<TopicPartition> partitions, OffsetSpec position) {
       throw new AssertionError();
     }
 

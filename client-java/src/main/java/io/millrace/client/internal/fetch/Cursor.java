@@ -2,7 +2,9 @@ package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -10,308 +12,278 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Where a reader or a member of a group is in one partition, and what waits here for it.
+ * The position, buffered batches and error state of one assigned partition.
  *
  * <pre>
- *   processed &lt;= handed &lt;= deliverUpTo or fetched
- *   |  handed over: inHand of them  |  fetched ahead  |  kept back  |
- *   processed                       handed            deliverUpTo   fetched
+ *   ... delivered ... | ... buffered ... | ... still on the broker ...
+ *                  position         fetchOffset
  * </pre>
  *
- * <p>A reader has processed everything up to a place; a member of a group processes in any order,
- * so what it has in hand is a number of its own.
- *
- * <p>Owns: the fetched batches, undecoded.
- *
- * <p>Threads: guarded by the reader's lock, except {@link #current}.
+ * <p>Guarded by the lock of {@link FetchState}.
  */
 final class Cursor {
 
-  /** A batch as it came. */
-  record Batch(ByteBuffer batch, long baseOffset, long nextOffset) {
+  private static final Backoff BACKOFF = new Backoff(20, 500);
 
-    static Batch of(ByteBuffer batch) {
-      long base = BatchHeader.baseOffset(batch, 0);
-      return new Batch(batch, base, base + BatchHeader.lastOffsetDelta(batch, 0) + 1);
-    }
+  /** A fetched batch. It stays compressed until its first record is delivered. */
+  static final class Batch {
+    final ByteBuffer bytes;
+    final long baseOffset;
+    final long nextOffset;
 
-    int bytes() {
-      return batch.remaining();
-    }
-  }
+    /** The undelivered records, or null before decoding. Used only by the collecting thread. */
+    ArrayDeque<RecordView> records;
 
-  /** The decoded batch that is being handed over. */
-  static final class Decoded {
-    final Batch chunk;
-    final List<RecordView> records;
-    int next;
-
-    Decoded(Batch chunk, List<RecordView> records) {
-      this.chunk = chunk;
-      this.records = records;
+    Batch(ByteBuffer bytes) {
+      this.bytes = bytes;
+      this.baseOffset = BatchHeader.baseOffset(bytes, 0);
+      this.nextOffset = baseOffset + BatchHeader.lastOffsetDelta(bytes, 0) + 1;
     }
   }
 
   final TopicPartition partition;
-
-  /** Of the topic when it was first found; null before. */
-  ByteString topicId;
-
-  /** When it was assigned or sought last. */
-  long sinceNanos;
-
-  /** Every seek begins a new one: answers to fetches of an older one are dropped. */
-  int generation;
-
-  /** Everything below is processed. */
-  long processed;
-
-  /** Records handed over that count against the credit. */
-  long unacknowledged;
-
-  long position;
-  long fetchOffset;
-  long deliverUpTo;
-  long lastFetchedTerm;
-  long bufferedBytes;
-
-  /** What was here up to this offset has been dropped during a hold. */
-  private long droppedBelow;
-
   final ArrayDeque<Batch> batches = new ArrayDeque<>();
 
-  /** Of the thread that hands over; of others only while it does not. */
-  Decoded current;
+  /** The topic's id when it was first seen, or null until then. */
+  ByteString topicId;
 
-  /** The position is not known until this is looked up; null = it is known. */
+  /** The epoch of the consumer's claim, or 0 for a reader. */
+  long claimEpoch;
+
+  Fetcher.Handle handle;
+
+  /** Incremented when the buffer is discarded, so that work begun earlier is ignored. */
+  int generation;
+
+  long lastSeekNanos;
+
+  /** The position to look up, or null if {@link #position} is valid. */
   OffsetSpec lookup;
 
   boolean lookingUp;
+  long position;
+  long fetchOffset;
+  long lastFetchedTerm;
+  long bufferedBytes;
 
-  /** Of the claim that the group's member holds; 0 = a reader. */
-  long claimEpoch;
+  /** All records below this offset are acknowledged. */
+  long processed;
 
-  /** Asked about each record before it is handed over; null = a reader. */
-  Fetcher.Filter gate;
+  /** Delivered records that still use credit. */
+  long unacknowledged;
 
-  /** As the member of the group knows it; null = a reader. */
-  Fetcher.Handle part;
-
-  /** Records in hand at most, of this partition; 0 = no cap. */
-  int cap;
-
-  /**
-   * Until then nothing is fetched or handed over; 0 = not held, {@link Ticks#NEVER}: until told.
-   */
-  long pausedUntilNanos;
-
-  /** The fetch that this partition is part of; null = none. */
-  InFlightFetch fetch;
-
-  /** Sought, and not yet told that there is nothing: need not wait for a fetch under way. */
+  /** True unless the last response reached the end of the log. */
   boolean mayHaveBacklog;
 
-  /** Number of the fetch that was the last to ask for what is kept back of it alone. */
-  long lastRelease;
+  /** Values of {@link FetchState#nextTurn}, by which partitions take turns. */
+  long lastFetchTurn;
 
-  long notBeforeNanos;
+  long lastDeliveryTurn;
+
+  /** 0 if not paused, {@link Ticks#NEVER} if paused until resumed. */
+  long pausedUntilNanos;
+
+  /** The request that currently includes this partition, or null. */
+  InFlightFetch fetch;
+
+  long retryAtNanos;
   int failures;
 
-  /** The broker that may not lead any more; 0 = no doubt. */
+  /** A broker that may have lost the leadership, or 0. */
   int suspectedLeader;
 
-  /** Why nothing arrives; empty = nothing is wrong. */
+  /** The last retriable error, or empty. */
   String lastError = "";
 
-  /** The trouble is that topic or leader are not known. */
-  boolean placeUnknown;
-
-  /** What poll throws until the application decides. */
+  /** The error that stops this partition until the application seeks, or null. */
   MillraceException failure;
 
-  /** Where an unreadable batch begins and how often it was fetched. */
+  /** The base offset of a batch that could not be decoded, or -1. */
   long unreadableOffset = -1;
 
   int unreadableAttempts;
   long recordsLost;
 
+  private boolean awaitingMetadata;
+  private long trimmedBelow;
+
   Cursor(TopicPartition partition) {
     this.partition = partition;
   }
 
-  /** Forgets what waits here and goes on at that offset. */
   void seek(long offset) {
-    restart();
+    reset();
+    skipTo(offset);
     processed = offset;
-    unacknowledged = 0;
-    position = offset;
-    fetchOffset = offset;
-    deliverUpTo = offset;
     lookup = null;
   }
 
-  /** The position is not known until the look-up is done. */
   void seek(OffsetSpec spec) {
-    restart();
+    reset();
+    discardBuffer();
     lookup = spec;
     lookingUp = false;
   }
 
-  private void restart() {
-    fetchAgain();
-    sinceNanos = Ticks.now();
-    mayHaveBacklog = true;
-    notBeforeNanos = 0;
-    failures = 0;
-    suspectedLeader = 0;
-    lastError = "";
+  private void reset() {
+    clearErrors();
+    lastSeekNanos = Ticks.now();
+    unacknowledged = 0;
+    retryAtNanos = 0;
     failure = null;
     unreadableOffset = -1;
     unreadableAttempts = 0;
   }
 
-  void placeUnknown(String why) {
-    lastError = why;
-    placeUnknown = true;
+  /** Moves the position without releasing the credit of delivered records. */
+  void skipTo(long offset) {
+    position = offset;
+    discardBuffer();
   }
 
-  void placeKnown() {
-    if (placeUnknown) {
-      lastError = "";
-      placeUnknown = false;
-    }
-  }
-
-  void waitFor(int millis) {
-    if (millis > 0) {
-      notBeforeNanos = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(millis);
-    }
-  }
-
-  /** The topic was deleted, and this one has its name. */
-  boolean isOfOlder(TopicView topic) {
-    return topicId != null && !topicId.equals(topic.id());
-  }
-
-  /** Drops what was fetched and not handed over, to fetch it again. */
-  void fetchAgain() {
+  void discardBuffer() {
     generation++;
     batches.clear();
     bufferedBytes = 0;
     fetchOffset = position;
-    deliverUpTo = position;
     lastFetchedTerm = 0;
     fetch = null;
-    current = null;
-  }
-
-  /** Retention took what comes next, and nothing waits here; what is in hand stays so. */
-  void skipTo(long offset) {
-    fetchAgain();
-    position = offset;
-    fetchOffset = offset;
-    deliverUpTo = offset;
-  }
-
-  void add(Batch chunk) {
-    batches.addLast(chunk);
-    bufferedBytes += chunk.bytes();
-    fetchOffset = chunk.nextOffset();
-    lastFetchedTerm = BatchHeader.partitionLeaderEpoch(chunk.batch(), 0);
-  }
-
-  /** Records here and with the application, not processed, kept back ones included. */
-  long held() {
-    return fetchOffset - position + unacknowledged;
-  }
-
-  /** The same without those kept back. */
-  long deliverable() {
-    return Math.min(deliverUpTo, fetchOffset) - position + unacknowledged;
-  }
-
-  /**
-   * On hold: drops the youngest batches until no more bytes than that are left. They are fetched
-   * again when the hold ends; the answer to a fetch that is under way does not follow on any more.
-   */
-  void keepOldest(long bytes) {
-    if (bufferedBytes <= bytes) {
-      return;
-    }
-    droppedBelow = Math.max(droppedBelow, fetchOffset);
-    while (bufferedBytes > bytes) {
-      bufferedBytes -= batches.pollLast().bytes();
-    }
-    // The last term stays: that the log had it is true of every earlier position too.
-    fetchOffset = batches.isEmpty() ? position : batches.peekLast().nextOffset();
-    deliverUpTo = position;
-    current = batches.isEmpty() ? null : current;
-    fetch = null;
-  }
-
-  /** What comes next was here before, and was dropped. */
-  boolean isFetchedAgain() {
-    return position < droppedBelow;
-  }
-
-  boolean isPaused(long nowNanos) {
-    return pausedUntilNanos > nowNanos;
-  }
-
-  /**
-   * What waits here is kept back again, so that it does not use credit that others can use. When
-   * the hold ends a fetch asks how much of it may be handed over.
-   */
-  void pause(long untilNanos) {
-    pausedUntilNanos = untilNanos;
-    deliverUpTo = position;
-  }
-
-  void resume() {
-    pausedUntilNanos = 0;
     mayHaveBacklog = true;
   }
 
-  /** Something can be handed over now, as far as this partition goes. */
-  boolean isReady(long nowNanos) {
-    return failure == null
-        && hasPosition()
-        && !batches.isEmpty()
-        && position < deliverUpTo
-        && !isPaused(nowNanos)
-        && hasRoom();
+  void add(Batch batch) {
+    batches.addLast(batch);
+    bufferedBytes += batch.bytes.remaining();
+    fetchOffset = batch.nextOffset;
+    lastFetchedTerm = BatchHeader.partitionLeaderEpoch(batch.bytes, 0);
   }
 
-  /** Nothing is left to hand over, but something is kept back that credit could release. */
-  boolean starvesByCredit() {
-    return fetchOffset > position && deliverUpTo <= position && hasRoom();
+  /** Drops the newest batches until at most {@code maxBytes} remain. They are fetched again. */
+  void trimBuffer(long maxBytes) {
+    if (bufferedBytes <= maxBytes) {
+      return;
+    }
+    trimmedBelow = Math.max(trimmedBelow, fetchOffset);
+    while (bufferedBytes > maxBytes) {
+      bufferedBytes -= batches.removeLast().bytes.remaining();
+    }
+    // lastFetchedTerm stays valid, because it is an upper bound for every earlier offset.
+    fetchOffset = batches.isEmpty() ? position : batches.getLast().nextOffset;
+    fetch = null;
+    mayHaveBacklog = true;
   }
 
-  /**
-   * Something is kept back that credit could release, though there may still be something to hand
-   * over before it. A fetch that waits for new records would keep it back for as long as it waits.
-   */
-  boolean keepsBack() {
-    return fetchOffset > Math.max(deliverUpTo, position) && !isAtCap();
+  /** Returns true while the partition rereads records that {@link #trimBuffer} dropped. */
+  boolean isRefetching() {
+    return position < trimmedBelow;
   }
 
-  /**
-   * A broker sends nothing more of it, nor raises its limit. In a fetch that waits it would wait
-   * with it, however soon it has room again.
-   */
-  boolean isAtCap() {
-    return cap != 0 && deliverable() >= cap;
+  /** Returns the number of records that are buffered or unacknowledged. */
+  long inFlight() {
+    return fetchOffset - position + unacknowledged;
   }
 
-  private boolean hasRoom() {
-    return cap == 0 || unacknowledged < cap;
+  /** Returns how much credit the partition could use now. */
+  long demand(long now) {
+    if (!isActive(now)) {
+      return unacknowledged;
+    }
+    boolean reachable = lastError.isEmpty() && suspectedLeader == 0;
+    return mayHaveBacklog && reachable ? Long.MAX_VALUE : inFlight();
+  }
+
+  boolean isActive(long now) {
+    return failure == null && hasPosition() && !isPaused(now);
+  }
+
+  boolean canDeliver(long now) {
+    return isActive(now) && !batches.isEmpty();
+  }
+
+  boolean isPaused(long now) {
+    return pausedUntilNanos > now;
   }
 
   boolean hasPosition() {
     return lookup == null;
+  }
+
+  /** Returns true if the topic was deleted and {@code current} has taken its name. */
+  boolean isRecreated(TopicView current) {
+    return topicId != null && !topicId.equals(current.id());
+  }
+
+  /** Returns the leader's id, or {@code NO_LEADER} if the leader or its address is unknown. */
+  int leader(ClusterView view) {
+    TopicView topic = view.topic(partition.topic());
+    int leader = topic == null ? TopicView.NO_LEADER : topic.leader(partition.partition());
+    return view.broker(leader) == null ? TopicView.NO_LEADER : leader;
+  }
+
+  /** Records a retriable error and backs off for at least {@code throttleMillis}. */
+  void retryLater(String error, int throttleMillis) {
+    long throttleNanos = TimeUnit.MILLISECONDS.toNanos(throttleMillis);
+    retryAtNanos = Ticks.now() + Math.max(BACKOFF.nanos(failures++), throttleNanos);
+    lastError = error;
+    awaitingMetadata = false;
+  }
+
+  void clearErrors() {
+    failures = 0;
+    suspectedLeader = 0;
+    lastError = "";
+  }
+
+  void metadataMissing(String reason) {
+    lastError = reason;
+    awaitingMetadata = true;
+  }
+
+  void metadataAvailable() {
+    if (awaitingMetadata) {
+      lastError = "";
+      awaitingMetadata = false;
+    }
+  }
+
+  /** Returns true if the partition is healthy and only waits for new records. */
+  boolean isIdle(long now) {
+    return isActive(now)
+        && batches.isEmpty()
+        && recordsLost == 0
+        && lastError.isEmpty()
+        && suspectedLeader == 0
+        && !mayHaveBacklog;
+  }
+
+  /** Returns one line with the position, the current activity and the last error. */
+  String describe(long now) {
+    return partition
+        + ": "
+        + (hasPosition() ? "position " + position + "; " : "")
+        + (recordsLost > 0 ? recordsLost + " records were lost to retention and skipped; " : "")
+        + activity(now)
+        + (failure != null || lastError.isEmpty() ? "" : " (" + lastError + ")");
+  }
+
+  private String activity(long now) {
+    if (failure != null) {
+      return "stopped: " + failure.getMessage();
+    } else if (!hasPosition()) {
+      return "looking up the position";
+    } else if (pausedUntilNanos == Ticks.NEVER) {
+      return "paused";
+    } else if (isPaused(now)) {
+      return "paused for another " + TimeUnit.NANOSECONDS.toMillis(pausedUntilNanos - now) + " ms";
+    } else if (!batches.isEmpty()) {
+      return (fetchOffset - position) + " records buffered";
+    } else if (fetch != null) {
+      long millis = TimeUnit.NANOSECONDS.toMillis(now - fetch.sentNanos());
+      return "fetching from broker " + fetch.broker() + " for " + millis + " ms";
+    }
+    return lastError.isEmpty() ? "waiting to fetch" : "retrying";
   }
 }

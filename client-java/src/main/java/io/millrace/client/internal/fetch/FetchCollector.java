@@ -1,257 +1,165 @@
 package io.millrace.client.internal.fetch;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes records out of the fetched batches for one poll: decodes, checks, skips what is below the
- * position, stops at what is kept back.
+ * Decodes buffered batches and delivers as many records as {@link FairCredit} allows. The partition
+ * with the fewest unacknowledged records goes first, and equal partitions take turns.
  *
- * <p>Threads: the application's. Decoding happens outside the reader's lock.
- *
- * <p>Errors: where decoding fails for want of memory or of a codec's library, that is thrown, and
- * the batch is decoded again by the next call. What was taken before it is handed over first.
+ * <p>Used by one thread at a time. Decoding and filtering happen outside the fetcher's lock.
  */
 final class FetchCollector {
 
   private static final Logger LOG = LoggerFactory.getLogger(FetchCollector.class);
 
-  /** An unreadable batch is fetched so often before it is reported. */
-  private static final int BAD_BATCH_TRIES = 3;
+  /** A corrupt batch is fetched this many times before it is reported to the application. */
+  private static final int MAX_DECODE_ATTEMPTS = 3;
 
-  private final ReaderConfig config;
+  private static final Comparator<Cursor> DELIVERY_ORDER =
+      Comparator.<Cursor>comparingLong(cursor -> cursor.unacknowledged)
+          .thenComparingLong(cursor -> cursor.lastDeliveryTurn);
+
   private final FetchState state;
-  private final Runnable pump;
-  private int next;
+  private final int maxDecompressedBytes;
 
-  /** Of a batch that could not be decoded, and not thrown yet; null = none. */
-  private Throwable failure;
-
-  FetchCollector(ReaderConfig config, FetchState state, Runnable pump) {
-    this.config = config;
+  FetchCollector(FetchState state, int maxDecompressedBytes) {
     this.state = state;
-    this.pump = pump;
+    this.maxDecompressedBytes = maxDecompressedBytes;
   }
 
-  /** Takes what is handed over, on the caller's thread. */
-  interface Sink {
-    void take(Cursor cursor, ConsumerRecord<byte[], byte[]> record);
+  /** Returns true if {@link #collect} would make progress. Requires the lock. */
+  boolean hasDeliverableRecords() {
+    long now = Ticks.now();
+    FairCredit credit = new FairCredit(state, now);
+    return state.cursors.values().stream()
+        .anyMatch(cursor -> cursor.canDeliver(now) && credit.availableTo(cursor, 0) > 0);
   }
 
-  /**
-   * From each partition in turn, beginning behind the one that gave records last.
-   *
-   * @return how many records were handed over, at most {@code most}
-   */
-  int collect(int most, Sink sink) {
-    throwFailure();
-    List<Cursor> cursors = state.all();
-    if (cursors.isEmpty()) {
-      return 0;
-    }
-    int taken = 0;
-    int first = next % cursors.size();
-    for (int i = 0; i < cursors.size() && taken < most; i++) {
-      int at = (first + i) % cursors.size();
-      int before = taken;
-      taken += collect(cursors.get(at), most - taken, sink);
-      next = taken > before ? at + 1 : next;
-    }
-    state.lock.lock();
+  /** Must be called with the lock held exactly once. Releases it while reading each batch. */
+  List<Fetcher.Delivery> collect(int maxRecords) {
+    long now = Ticks.now();
+    FairCredit credit = new FairCredit(state, now);
+    List<Cursor> ready =
+        state.cursors.values().stream()
+            .filter(c -> c.canDeliver(now))
+            .sorted(DELIVERY_ORDER)
+            .toList();
+    List<Fetcher.Delivery> out = new ArrayList<>();
+    state.reserved = Math.min(maxRecords, state.prefetch.records() - state.unacknowledged());
     try {
+      for (Cursor cursor : ready) {
+        int limit = Math.min(maxRecords, out.size() + credit.availableTo(cursor, out.size()));
+        state.collecting = cursor;
+        while (out.size() < limit && cursor.canDeliver(now)) {
+          collectFirstBatch(cursor, limit, out);
+        }
+      }
+    } finally {
+      state.reserved = 0;
       state.collecting = null;
-    } finally {
-      state.lock.unlock();
     }
-    if (taken == 0) {
-      throwFailure();
-    }
-    return taken;
+    return out;
   }
 
-  private void throwFailure() {
-    Throwable thrown = failure;
-    failure = null;
-    if (thrown instanceof Error error) {
-      throw error;
-    }
-    if (thrown != null) {
-      throw (RuntimeException) thrown;
-    }
-  }
-
-  private int collect(Cursor cursor, int most, Sink sink) {
-    Pass pass = new Pass(cursor, sink);
-    state.lock.lock();
+  private void collectFirstBatch(Cursor cursor, int limit, List<Fetcher.Delivery> out) {
+    Cursor.Batch batch = cursor.batches.getFirst();
+    int generation = cursor.generation;
+    int sizeBefore = out.size();
+    long pauseUntilNanos;
     try {
-      if (!cursor.isReady(Ticks.now())) {
-        return 0;
-      }
-      state.collecting = cursor;
-      pass.limit = cursor.deliverUpTo;
-      pass.handed = cursor.position;
-      pass.generation = cursor.generation;
-      pass.room = cursor.cap == 0 ? most : (int) Math.min(most, cursor.cap - cursor.unacknowledged);
-    } finally {
-      state.lock.unlock();
-    }
-    while (pass.room > pass.taken && pass.handed < pass.limit) {
-      Cursor.Decoded decoded = decoded(cursor);
-      if (decoded == null) {
-        break;
-      }
-      int before = pass.taken;
-      pass.handOver(decoded);
-      boolean exhausted = decoded.next == decoded.records.size();
-      if (!noted(pass, decoded, exhausted, pass.taken - before) || !exhausted) {
-        break;
-      }
-    }
-    return pass.taken;
-  }
-
-  /** False when the partition was sought, taken away or held meanwhile. */
-  private boolean noted(Pass pass, Cursor.Decoded decoded, boolean exhausted, int taken) {
-    Cursor cursor = pass.cursor;
-    state.lock.lock();
-    try {
-      if (cursor.generation != pass.generation || state.cursors.get(cursor.partition) != cursor) {
-        state.stray += cursor.gate == null ? 0 : taken;
-        return false;
-      }
-      if (exhausted) {
-        pass.handed = Math.max(pass.handed, decoded.chunk.nextOffset());
-        cursor.batches.pollFirst();
-        cursor.bufferedBytes -= decoded.chunk.bytes();
-        cursor.current = null;
-      }
-      cursor.position = pass.handed;
-      cursor.unacknowledged += taken;
-      if (pass.holdUntilNanos != 0) {
-        cursor.pause(pass.holdUntilNanos);
-        return false;
-      }
-      return true;
-    } finally {
-      state.lock.unlock();
-    }
-  }
-
-  /** One look at one partition. */
-  private static final class Pass {
-    private final Cursor cursor;
-    private final Sink sink;
-    private long limit;
-    private long handed;
-    private int generation;
-    private int room;
-    private int taken;
-    private long holdUntilNanos;
-
-    Pass(Cursor cursor, Sink sink) {
-      this.cursor = cursor;
-      this.sink = sink;
-    }
-
-    void handOver(Cursor.Decoded decoded) {
-      List<RecordView> records = decoded.records;
-      while (decoded.next < records.size() && taken < room) {
-        RecordView record = records.get(decoded.next);
-        if (record.offset() >= limit) {
-          // Also where offsets before it are missing: what comes next is kept back.
-          handed = limit;
-          return;
-        }
-        if (record.offset() >= handed) {
-          long verdict = cursor.gate == null ? Fetcher.Filter.DELIVER : cursor.gate.check(record);
-          if (verdict > 0) {
-            holdUntilNanos = verdict;
-            return;
-          }
-          if (verdict == Fetcher.Filter.DELIVER) {
-            sink.take(cursor, received(record));
-            taken++;
-          }
-          handed = record.offset() + 1;
-        }
-        decoded.next++;
-      }
-    }
-
-    private ConsumerRecord<byte[], byte[]> received(RecordView record) {
-      return new ConsumerRecord<>(
-          cursor.partition.topic(),
-          cursor.partition.partition(),
-          record.offset(),
-          record.timestamp(),
-          record.key(),
-          record.value(),
-          record.headers());
-    }
-  }
-
-  /** The batch to hand over from; null when there is none, or it cannot be read. */
-  private Cursor.Decoded decoded(Cursor cursor) {
-    if (cursor.current != null) {
-      return cursor.current;
-    }
-    Cursor.Batch chunk;
-    state.lock.lock();
-    try {
-      chunk = cursor.batches.peekFirst();
-    } finally {
-      state.lock.unlock();
-    }
-    if (chunk == null) {
-      return null;
-    }
-    try {
-      List<RecordView> records =
-          BatchReader.records(chunk.batch().duplicate(), config.maxDecompressedBytes());
-      cursor.current = new Cursor.Decoded(chunk, records);
-      return cursor.current;
+      pauseUntilNanos = readUnlocked(cursor.handle, batch, cursor.position, limit, out);
     } catch (InvalidBatchException e) {
-      unreadable(cursor, chunk, e);
-      return null;
-    } catch (RuntimeException | Error e) {
-      // Thrown here it would take along the records that this call has taken already.
-      failure = e;
-      return null;
+      onUnreadable(cursor, batch, e);
+      return;
+    }
+    if (cursor.generation != generation) {
+      // The partition was removed while the lock was released.
+      state.orphaned += out.size() - sizeBefore;
+      return;
+    }
+    cursor.unacknowledged += out.size() - sizeBefore;
+    cursor.lastDeliveryTurn = state.nextTurn();
+    cursor.pausedUntilNanos = Math.max(cursor.pausedUntilNanos, pauseUntilNanos);
+    if (batch.records.isEmpty()) {
+      cursor.position = batch.nextOffset;
+      cursor.bufferedBytes -= cursor.batches.removeFirst().bytes.remaining();
+    } else {
+      cursor.position = batch.records.getFirst().offset();
     }
   }
 
-  /** Damage on the way or on one replica's disk is gone after another fetch. */
-  private void unreadable(Cursor cursor, Cursor.Batch chunk, InvalidBatchException e) {
-    state.lock.lock();
+  /** Returns the time until which the filter has paused the partition, or 0. */
+  private long readUnlocked(
+      Fetcher.Handle handle,
+      Cursor.Batch batch,
+      long position,
+      int limit,
+      List<Fetcher.Delivery> out)
+      throws InvalidBatchException {
+    state.lock.unlock();
     try {
-      cursor.unreadableAttempts =
-          cursor.unreadableOffset == chunk.baseOffset() ? cursor.unreadableAttempts + 1 : 1;
-      cursor.unreadableOffset = chunk.baseOffset();
-      LOG.warn(
-          "batch at {} of {} cannot be read (try {}): {}",
-          chunk.baseOffset(),
-          cursor.partition,
-          cursor.unreadableAttempts,
-          e.getMessage());
-      cursor.fetchAgain();
-      if (cursor.unreadableAttempts >= BAD_BATCH_TRIES || e.code() == ErrorCode.UNREADABLE_BATCH) {
-        state.fail(
-            cursor,
-            new UnreadableBatchException(
-                cursor.partition, chunk.baseOffset(), chunk.nextOffset(), e));
+      if (batch.records == null) {
+        batch.records =
+            new ArrayDeque<>(BatchReader.records(batch.bytes.duplicate(), maxDecompressedBytes));
       }
+      while (out.size() < limit && !batch.records.isEmpty()) {
+        RecordView record = batch.records.getFirst();
+        long verdict =
+            record.offset() < position ? Fetcher.Filter.SKIP : handle.filter().check(record);
+        if (verdict == Fetcher.Filter.DELIVER) {
+          out.add(new Fetcher.Delivery(handle, toConsumerRecord(handle.partition(), record)));
+        } else if (verdict != Fetcher.Filter.SKIP) {
+          return verdict;
+        }
+        batch.records.removeFirst();
+      }
+      return 0;
     } finally {
-      state.lock.unlock();
+      state.lock.lock();
     }
-    pump.run();
+  }
+
+  private static ConsumerRecord<byte[], byte[]> toConsumerRecord(
+      TopicPartition tp, RecordView record) {
+    return new ConsumerRecord<>(
+        tp.topic(),
+        tp.partition(),
+        record.offset(),
+        record.timestamp(),
+        record.key(),
+        record.value(),
+        record.headers());
+  }
+
+  /** Fetching again cures corruption in transit or on the disk of a single replica. */
+  private void onUnreadable(Cursor cursor, Cursor.Batch batch, InvalidBatchException e) {
+    int attempt = cursor.unreadableOffset == batch.baseOffset ? cursor.unreadableAttempts + 1 : 1;
+    cursor.unreadableAttempts = attempt;
+    cursor.unreadableOffset = batch.baseOffset;
+    LOG.warn(
+        "Failed to decode the batch at offset {} of {} (attempt {}): {}",
+        batch.baseOffset,
+        cursor.partition,
+        attempt,
+        e.getMessage());
+    cursor.discardBuffer();
+    if (attempt >= MAX_DECODE_ATTEMPTS || e.code() == ErrorCode.UNREADABLE_BATCH) {
+      state.fail(
+          cursor,
+          new UnreadableBatchException(cursor.partition, batch.baseOffset, batch.nextOffset, e));
+    }
   }
 }

@@ -1,13 +1,12 @@
 package io.millrace.client.internal.fetch;
 
-import com.google.protobuf.ByteString;
 import io.millrace.client.consumer.DataLossPolicy;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
 import io.millrace.client.errors.RecordsLostException;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.network.BrokerErrorException;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -19,119 +18,167 @@ import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
 import io.netty.buffer.ByteBuf;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What follows from the answer to a fetch. Batches are copied out of the network buffer here, once.
+ * Applies fetch responses to the cursors. Retriable errors cause a backoff, and other errors stop
+ * the partition until the application reacts.
  *
- * <p>Threads: event loops, under the reader's lock.
- *
- * <p>Errors: whatever may get better is retried with a back-off and stays in the cursor's trouble;
- * what needs a decision becomes the cursor's failure.
+ * <p>Runs on event loops. The metadata cache is called outside the lock, because its listeners take
+ * the locks of other fetchers.
  */
 final class FetchResponseHandler {
 
   private static final Logger LOG = LoggerFactory.getLogger(FetchResponseHandler.class);
 
   private final FetchState state;
-  private final ReaderConfig config;
-  private final FetchSizeLimit size;
+  private final DataLossPolicy dataLossPolicy;
+  private final FetchSizeLimit sizeLimit;
   private final MetadataCache metadata;
-  private final Runnable pump;
 
   FetchResponseHandler(
       FetchState state,
-      ReaderConfig config,
-      FetchSizeLimit size,
-      MetadataCache metadata,
-      Runnable pump) {
+      DataLossPolicy dataLossPolicy,
+      FetchSizeLimit sizeLimit,
+      MetadataCache metadata) {
     this.state = state;
-    this.config = config;
-    this.size = size;
+    this.dataLossPolicy = dataLossPolicy;
+    this.sizeLimit = sizeLimit;
     this.metadata = metadata;
-    this.pump = pump;
   }
 
-  void failed(InFlightFetch call, MillraceException failure) {
-    int throttle = failure instanceof BrokerErrorException e ? e.throttleMillis() : 0;
-    state.lock.lock();
-    try {
-      if (!(failure instanceof BrokerErrorException)) {
-        size.lost();
-      }
-      state.inFlight.remove(call);
-      for (InFlightFetch.Part part : call.parts()) {
-        if (state.isCurrent(call, part)) {
-          part.cursor().fetch = null;
-          if (failure instanceof BrokerErrorException && isHopeless(failure.code())) {
-            state.fail(part.cursor(), failure);
-          } else {
-            part.cursor().suspectedLeader = call.broker();
-            state.retry(part.cursor(), failure.getMessage(), throttle);
-          }
-        }
-      }
-    } finally {
-      state.lock.unlock();
-    }
+  void onFailure(InFlightFetch fetch, MillraceException failure) {
+    state.update(() -> applyFailure(fetch, failure));
     metadata.refreshSoon();
-    pump.run();
   }
 
-  void answered(InFlightFetch call, FetchResponse response, ByteBuf payload) {
-    boolean refresh = false;
-    int throttleMillis = response.getContext().getThrottleMillis();
-    // Told to the metadata outside the lock: its listeners take locks of other readers.
-    List<Runnable> hints = new ArrayList<>();
-    state.lock.lock();
-    try {
-      size.arrived();
-      state.inFlight.remove(call);
-      int offset = payload.readerIndex();
-      for (int i = 0; i < call.parts().size(); i++) {
-        InFlightFetch.Part part = call.parts().get(i);
-        Cursor cursor = part.cursor();
-        FetchResult result = i < response.getResultsCount() ? response.getResults(i) : null;
-        int size = result == null ? 0 : Math.max(0, result.getSize());
-        if (state.isCurrent(call, part)) {
-          cursor.fetch = null;
-          try {
-            if (result == null || offset + size > payload.writerIndex()) {
-              state.retry(
-                  cursor, "broker " + call.broker() + " answered without this partition", 0);
-            } else if (result.getError().getCode() != 0) {
-              refresh |= refused(call, cursor, result, throttleMillis, hints);
-            } else {
-              take(call, cursor, result, payload, offset, size);
-              cursor.waitFor(throttleMillis);
-            }
-          } catch (RuntimeException | Error e) {
-            // Memory for one partition may be missing: it is fetched again, the others go on.
-            LOG.error("an answer for {} could not be taken; asking again", cursor.partition, e);
-            state.retry(cursor, "an answer could not be taken: " + e, 0);
-          }
-        }
-        offset += size;
-      }
-      state.changed.signalAll();
-    } finally {
-      state.lock.unlock();
+  private void applyFailure(InFlightFetch fetch, MillraceException failure) {
+    BrokerErrorException rejection = failure instanceof BrokerErrorException e ? e : null;
+    if (rejection == null) {
+      sizeLimit.responseLost();
     }
-    hints.forEach(Runnable::run);
-    if (refresh) {
+    state.inFlight.remove(fetch);
+    for (Cursor cursor : fetch.cursors()) {
+      if (cursor.fetch == fetch) {
+        cursor.fetch = null;
+        if (rejection != null && isPermanent(failure.code())) {
+          state.fail(cursor, rejection.toPublic());
+        } else {
+          cursor.suspectedLeader = fetch.broker();
+          cursor.retryLater(
+              failure.getMessage(), rejection == null ? 0 : rejection.throttleMillis());
+        }
+      }
+    }
+  }
+
+  void onResponse(InFlightFetch fetch, FetchResponse response, ByteBuf payload) {
+    Map<Cursor, ErrorInfo> leaderErrors = new HashMap<>();
+    state.update(() -> applyResponse(fetch, response, payload, leaderErrors));
+    leaderErrors.forEach(
+        (cursor, error) -> {
+          if (error.hasLeader()) {
+            TopicPartition tp = cursor.partition;
+            metadata.leaderHint(tp.topic(), cursor.topicId, tp.partition(), error.getLeader());
+          }
+        });
+    if (!leaderErrors.isEmpty()) {
       metadata.refreshSoon();
     }
-    pump.run();
+  }
+
+  private void applyResponse(
+      InFlightFetch fetch,
+      FetchResponse response,
+      ByteBuf payload,
+      Map<Cursor, ErrorInfo> leaderErrors) {
+    sizeLimit.responseReceived();
+    state.inFlight.remove(fetch);
+    int throttleMillis = response.getContext().getThrottleMillis();
+    long start = payload.readerIndex();
+    for (int i = 0; i < fetch.cursors().size(); i++) {
+      Cursor cursor = fetch.cursors().get(i);
+      FetchResult result = i < response.getResultsCount() ? response.getResults(i) : null;
+      int size = result == null ? 0 : Math.max(0, result.getSize());
+      if (cursor.fetch == fetch) {
+        cursor.fetch = null;
+        if (result == null || start + size > payload.writerIndex()) {
+          cursor.retryLater("incomplete response from broker " + fetch.broker(), 0);
+        } else if (result.getError().getCode() == 0) {
+          cursor.retryAtNanos = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(throttleMillis);
+          onRecords(fetch.broker(), cursor, result, payload.slice((int) start, size));
+        } else if (onError(cursor, result, throttleMillis)) {
+          cursor.suspectedLeader = fetch.broker();
+          leaderErrors.put(cursor, result.getError());
+        }
+      }
+      start += size;
+    }
+  }
+
+  private void onRecords(int broker, Cursor cursor, FetchResult result, ByteBuf batches) {
+    if (!batches.isReadable() || buffer(cursor, batches)) {
+      cursor.clearErrors();
+    } else {
+      String error = "broker " + broker + " sent a corrupt batch at offset " + cursor.fetchOffset;
+      LOG.warn("Fetching {} again: {}", cursor.partition, error);
+      cursor.unreadableOffset = cursor.fetchOffset;
+      cursor.retryLater(error, 0);
+    }
+    cursor.mayHaveBacklog = result.getReadableEnd() > cursor.fetchOffset;
   }
 
   /**
-   * What neither another leader nor time will mend. Whether a topic is gone is for the metadata to
-   * say, and a fault inside a broker may pass.
+   * Copies the batches out of the network buffer. The CRC covers neither the length nor the base
+   * offset of a batch, so both are checked here.
+   *
+   * @return false if a batch is malformed; the batches before it are kept
    */
-  private static boolean isHopeless(ErrorCode code) {
+  private boolean buffer(Cursor cursor, ByteBuf batches) {
+    int remaining = batches.readableBytes();
+    ByteBuffer copy = ByteBuffer.allocate(remaining);
+    batches.readBytes(copy);
+    cursor.lastFetchTurn = state.nextTurn();
+    for (ByteBuffer bytes : BatchReader.split(copy.flip())) {
+      Cursor.Batch batch = new Cursor.Batch(bytes);
+      if (batch.baseOffset > cursor.fetchOffset || batch.nextOffset <= cursor.fetchOffset) {
+        return false;
+      }
+      cursor.add(batch);
+      remaining -= bytes.remaining();
+    }
+    return remaining == 0;
+  }
+
+  /** Returns true if the error suggests that the leader has changed. */
+  private boolean onError(Cursor cursor, FetchResult result, int throttleMillis) {
+    ErrorCode code = ErrorCode.of(result.getError().getCode());
+    TopicPartition tp = cursor.partition;
+    long logStartOffset = result.getLogStartOffset();
+    if (code == ErrorCode.OFFSET_OUT_OF_RANGE && cursor.fetchOffset < logStartOffset) {
+      onDataLoss(cursor, logStartOffset, result.getRecordsLost());
+    } else if (code == ErrorCode.OFFSET_OUT_OF_RANGE) {
+      long end = result.getHighWatermark();
+      state.fail(
+          cursor, new OffsetOutOfRangeException(tp, cursor.fetchOffset, logStartOffset, end));
+    } else if (code == ErrorCode.LOG_TRUNCATED) {
+      var lost = result.getTruncated();
+      state.fail(cursor, new LogTruncatedException(tp, lost.getFirst(), lost.getEnd()));
+    } else if (isPermanent(code)) {
+      state.fail(cursor, Errors.exception(result.getError()));
+    } else {
+      cursor.retryLater(code + " " + result.getError().getText(), throttleMillis);
+      return code != ErrorCode.THROTTLED;
+    }
+    return false;
+  }
+
+  /** An unknown topic is not permanent here: only the metadata can tell that it was deleted. */
+  static boolean isPermanent(ErrorCode code) {
     return code.outcome() == Outcome.NOT_DONE
         && !code.retriable()
         && code != ErrorCode.UNKNOWN_TOPIC
@@ -139,142 +186,26 @@ final class FetchResponseHandler {
         && code != ErrorCode.CLIENT_CLOSED;
   }
 
-  private void take(
-      InFlightFetch call,
-      Cursor cursor,
-      FetchResult result,
-      ByteBuf payload,
-      int offset,
-      int size) {
-    boolean whole = size == 0 || add(cursor, payload, offset, size);
-    // Also where nothing came: there may have been no credit for more, or it was at its cap.
-    cursor.mayHaveBacklog &= result.getReadableEnd() > cursor.fetchOffset;
-    if (result.getDeliverUpTo() > 0) {
-      // What is asked for again gets its credit then.
-      long limit = whole ? Long.MAX_VALUE : cursor.fetchOffset;
-      cursor.deliverUpTo = Math.max(cursor.deliverUpTo, Math.min(result.getDeliverUpTo(), limit));
-    } else if (!call.raiseOnly()) {
-      // The broker saw credit beyond all that is here: nothing of it is kept back.
-      cursor.deliverUpTo = Math.max(cursor.deliverUpTo, cursor.fetchOffset);
-    }
-    if (cursor.pausedUntilNanos != 0) {
-      // Held since the fetch was sent: it must not use credit while nobody may have it.
-      cursor.deliverUpTo = cursor.position;
-    }
-    if (!whole) {
+  private void onDataLoss(Cursor cursor, long logStartOffset, long count) {
+    long offset = cursor.fetchOffset;
+    if (!cursor.batches.isEmpty()) {
+      // Deliver the buffered records before reporting the gap after them.
+      cursor.retryLater(count + " records from offset " + offset + " were deleted", 0);
+    } else if (count == 0) {
+      // The consumer group had already processed all of the deleted records.
+      cursor.skipTo(logStartOffset);
+    } else if (dataLossPolicy == DataLossPolicy.FAIL) {
+      state.fail(cursor, new RecordsLostException(cursor.partition, offset, logStartOffset, count));
+    } else {
       LOG.warn(
-          "broker {} answered for {} with no batch at {}; asking again",
-          call.broker(),
+          "Retention deleted {} unread records of {}; skipping from offset {} to {}",
+          count,
           cursor.partition,
-          cursor.fetchOffset);
-      cursor.unreadableOffset = cursor.fetchOffset;
-      state.retry(
-          cursor, "broker " + call.broker() + " has no readable batch at " + cursor.fetchOffset, 0);
-      return;
+          offset,
+          logStartOffset);
+      state.recordsLost += count;
+      cursor.recordsLost += count;
+      cursor.skipTo(logStartOffset);
     }
-    cursor.failures = 0;
-    cursor.suspectedLeader = 0;
-    cursor.lastError = "";
-  }
-
-  /**
-   * Takes the batches up to the first that is none, or not the next one: no checksum covers length
-   * and offset. False if there is such a one.
-   */
-  private static boolean add(Cursor cursor, ByteBuf payload, int offset, int size) {
-    ByteBuffer copy = ByteBuffer.allocate(size);
-    payload.getBytes(offset, copy);
-    int left = size;
-    for (ByteBuffer batch : BatchReader.split(copy.flip())) {
-      Cursor.Batch chunk = Cursor.Batch.of(batch);
-      if (chunk.baseOffset() > cursor.fetchOffset || chunk.nextOffset() <= cursor.fetchOffset) {
-        return false;
-      }
-      cursor.add(chunk);
-      left -= chunk.bytes();
-    }
-    return left == 0;
-  }
-
-  /** True when the metadata should be refreshed. */
-  private boolean refused(
-      InFlightFetch call,
-      Cursor cursor,
-      FetchResult result,
-      int throttleMillis,
-      List<Runnable> hints) {
-    ErrorInfo error = result.getError();
-    ErrorCode code = ErrorCode.of(error.getCode());
-    TopicPartition tp = cursor.partition;
-    switch (code) {
-      case OFFSET_OUT_OF_RANGE -> {
-        if (cursor.fetchOffset < result.getLogStartOffset()) {
-          lost(cursor, result);
-        } else {
-          state.fail(
-              cursor,
-              new OffsetOutOfRangeException(
-                  tp, cursor.fetchOffset, result.getLogStartOffset(), result.getHighWatermark()));
-        }
-        return false;
-      }
-      case LOG_TRUNCATED -> {
-        state.fail(
-            cursor,
-            new LogTruncatedException(
-                tp, result.getTruncated().getFirst(), result.getTruncated().getEnd()));
-        return false;
-      }
-      default -> {
-        if (isHopeless(code)) {
-          state.fail(cursor, Errors.exception(error));
-          return false;
-        }
-        // Everything else may get better: another leader, a broker that catches up, a repair.
-        if (error.hasLeader()) {
-          ByteString topicId = cursor.topicId;
-          hints.add(
-              () -> metadata.leaderHint(tp.topic(), topicId, tp.partition(), error.getLeader()));
-        }
-        state.retry(cursor, code + " " + error.getText(), throttleMillis);
-        if (code == ErrorCode.THROTTLED) {
-          return false;
-        }
-        cursor.suspectedLeader = call.broker();
-        return true;
-      }
-    }
-  }
-
-  private void lost(Cursor cursor, FetchResult result) {
-    long count = result.getRecordsLost();
-    long position = cursor.fetchOffset;
-    if (position > cursor.position) {
-      // First what is here, without regard to the broker's limit, which it cannot raise any more.
-      cursor.deliverUpTo = position;
-      state.retry(cursor, count + " records from offset " + position + " are gone", 0);
-      return;
-    }
-    // The count ends there: if the log starts even later by now, the next fetch says how much.
-    long start = result.getLogStartOffset();
-    if (count == 0) {
-      // A member of the group had processed them all.
-      cursor.skipTo(start);
-      return;
-    }
-    if (config.onLost() == DataLossPolicy.FAIL) {
-      state.fail(cursor, new RecordsLostException(cursor.partition, position, start, count));
-      return;
-    }
-    state.recordsLost += count;
-    LOG.warn(
-        "{} records of {} from offset {} were deleted by retention before they were read;"
-            + " going on at {}",
-        count,
-        cursor.partition,
-        position,
-        start);
-    cursor.recordsLost += count;
-    cursor.skipTo(start);
   }
 }

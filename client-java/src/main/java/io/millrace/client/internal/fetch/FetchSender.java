@@ -1,257 +1,296 @@
 package io.millrace.client.internal.fetch;
 
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.MetadataCache;
-import io.millrace.client.internal.metadata.OffsetLookup;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.ResponseHandler;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.FetchResponse;
+import io.netty.buffer.ByteBuf;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
+import java.util.NavigableSet;
+import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
- * The background side of a reader: keeps fetches and offset look-ups under way for the cursors.
+ * Keeps fetch requests and offset lookups in flight, and follows leader changes.
  *
- * <p>Owns: one timer, set when something must be tried again. Threads: pump is called by the
- * application's thread, event loops and the timer; under the reader's lock it decides, outside it
- * sends.
+ * <p>{@link #send} runs after every event that may allow a new request, on the thread where the
+ * event occurred. It plans under the fetcher's lock and sends outside it.
  */
 final class FetchSender {
 
-  private static final Logger LOG = LoggerFactory.getLogger(FetchSender.class);
+  private static final long METADATA_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-  private static final long ASK_AGAIN_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+  /** A response this much later than the requested wait triggers a check for a new leader. */
+  private static final long OVERDUE_MILLIS = 500;
 
-  /** Beyond the wait that the broker was asked for: so long nothing is wrong. */
-  private static final long SILENT_MILLIS = 500;
-
-  /** Beyond that wait: then the request has failed. */
-  private static final long ANSWER_GRACE_MILLIS = 5_000;
-
-  /** Of the prefetch in bytes: what partitions on hold may take of it together. */
-  private static final int HOLDS_SHARE = 2;
+  /** A response this much later than the requested wait fails the request. */
+  private static final long TIMEOUT_MILLIS = 5_000;
 
   private final ClientContext context;
-  private final ReaderConfig config;
   private final MetadataCache metadata;
   private final FetchState state;
-  private final PositionResolver lookups;
-  private final FetchPlanner plan;
-  private final FetchResponseHandler answers;
-  private final Runnable onMetadata = this::pump;
-  private long timerAtNanos = Ticks.NEVER;
+
+  private final FetchPlanner planner;
+  private final FetchResponseHandler responses;
+  private final Runnable metadataListener = this::send;
+
+  // Guarded by the fetcher's lock.
+  private final NavigableSet<Long> timers = new TreeSet<>();
+  private long nextRefreshNanos;
 
   FetchSender(
-      ClientContext context,
-      ReaderConfig config,
-      FetchState state,
-      OffsetLookup offsets,
-      GroupIdentity group) {
+      ClientContext context, ReaderConfig config, FetchState state, String group, String member) {
     this.context = context;
-    this.config = config;
     this.metadata = context.metadata();
     this.state = state;
-    this.lookups =
-        new PositionResolver(state, offsets, context.config().requestTimeoutMillis(), this::pump);
-    FetchSizeLimit size = new FetchSizeLimit(config);
-    this.answers = new FetchResponseHandler(state, config, size, metadata, this::pump);
-    this.plan = new FetchPlanner(config, size, answers, group);
-    metadata.addListener(onMetadata);
+
+    FetchRequest template =
+        FetchRequest.newBuilder()
+            .setGroup(group)
+            .setMember(member)
+            .setMinBytes(config.minBytes())
+            .setMaxWaitMillis((int) config.maxWait().toMillis())
+            .build();
+    FetchSizeLimit sizeLimit = new FetchSizeLimit(config);
+    this.planner = new FetchPlanner(state, sizeLimit, template);
+    this.responses = new FetchResponseHandler(state, config.dataLossPolicy(), sizeLimit, metadata);
+    metadata.addListener(metadataListener);
   }
 
   void close() {
-    metadata.removeListener(onMetadata);
-    state.close();
+    metadata.removeListener(metadataListener);
   }
 
-  /** Sends what can be sent now. */
-  void pump() {
-    List<InFlightFetch> calls;
-    Map<TopicPartition, PositionResolver.Wanted> unknown;
+  /** Sends all requests that are due. */
+  void send() {
+    ClusterView view;
+    List<InFlightFetch> fetches;
+    Map<TopicPartition, Lookup> lookups;
     state.lock.lock();
     try {
-      if (state.isClosed()) {
+      if (state.closed) {
         return;
       }
       long now = Ticks.now();
-      ClusterView view = metadata.view();
-      long again = checkTopics(view, now);
-      state.trimPausedBuffers(config.prefetchBytes() / HOLDS_SHARE, now);
-      unknown = lookups.due(now);
-      calls = plan.plan(state.cursors.values(), state.inFlight, state.stray, view, now);
-      for (InFlightFetch call : calls) {
-        state.inFlight.add(call);
-        call.parts().forEach(part -> part.cursor().fetch = call);
-      }
-      pumpAgainAt(again, now);
+      view = metadata.view();
+      List.copyOf(state.inFlight).forEach(fetch -> checkOverdue(fetch, view, now));
+      state.cursors.values().forEach(cursor -> checkPartition(cursor, view, now));
+      state.trimPausedBuffers(now);
+      lookups = dueLookups(now);
+      fetches = planner.plan(view, now);
+      fetches.forEach(fetch -> sendAgainAt(overdueAt(fetch)));
+      // A pause may have ended, or an unreachable partition may have given up its share.
+      state.changed.signalAll();
     } finally {
       state.lock.unlock();
     }
-    if (!unknown.isEmpty()) {
-      lookups.lookUp(unknown);
+    if (!lookups.isEmpty()) {
+      lookUp(lookups);
     }
-    for (InFlightFetch call : calls) {
-      long timeout = call.request().getMaxWaitMillis() + ANSWER_GRACE_MILLIS;
-      context
-          .connections()
-          .send(
-              call.address(),
-              call.broker(),
-              Api.FETCH,
-              call.request().toBuilder().setContext(metadata.context(timeout)).build(),
-              null,
-              timeout,
-              call);
-    }
+    fetches.forEach(fetch -> send(fetch, view.broker(fetch.broker())));
   }
 
-  /** Notes what stands in the way of each partition; returns when to look again. */
-  private long checkTopics(ClusterView view, long now) {
-    long again = Ticks.NEVER;
-    for (Cursor cursor : state.cursors.values()) {
-      if (cursor.failure != null) {
-        continue;
-      }
-      if (cursor.suspectedLeader != 0 && view.broker(FetchState.leader(cursor, view)) != null) {
-        if (FetchState.leader(cursor, view) != cursor.suspectedLeader) {
-          // The wait was for that leader, not for a new one.
-          cursor.suspectedLeader = 0;
-          cursor.notBeforeNanos = 0;
-        } else {
-          again = Math.min(again, now + ASK_AGAIN_NANOS);
-        }
-      }
-      if (cursor.pausedUntilNanos != 0 && !cursor.isPaused(now)) {
-        cursor.resume();
-        state.changed.signalAll();
-      }
-      again = cursor.pausedUntilNanos > now ? Math.min(again, cursor.pausedUntilNanos) : again;
-      if (cursor.notBeforeNanos > now) {
-        again = Math.min(again, cursor.notBeforeNanos);
-        continue;
-      }
-      String name = cursor.partition.topic();
-      TopicView topic = view.topic(name);
-      if (topic == null) {
-        long enough =
-            cursor.topicId != null
-                ? 0
-                : TimeUnit.MILLISECONDS.toNanos(context.config().unknownTopicMillis());
-        if (metadata.saidUnknownNanos(name) >= cursor.sinceNanos + enough) {
-          state.fail(
-              cursor,
-              new UnknownTopicException(
-                  name,
-                  "topic '"
-                      + name
-                      + (cursor.topicId != null ? "' was deleted" : "' does not exist")));
-        } else {
-          metadata.want(name);
-          cursor.placeUnknown("topic not known yet; brokers: " + metadata.failures());
-          again = Math.min(again, now + ASK_AGAIN_NANOS);
-        }
-        continue;
-      }
-      if (cursor.isOfOlder(topic)) {
-        state.fail(
-            cursor,
-            new UnknownTopicException(
-                name, "topic '" + name + "' was deleted and created again; assign it anew"));
-      } else if (cursor.partition.partition() >= topic.partitions()) {
-        state.fail(cursor, topic.partitionError(cursor.partition.partition()));
-      } else if (view.broker(topic.leader(cursor.partition.partition())) == null) {
-        cursor.placeUnknown("no leader is known");
-        again = Math.min(again, now + ASK_AGAIN_NANOS);
-      } else {
-        cursor.placeKnown();
-      }
-      cursor.topicId = cursor.topicId == null ? topic.id() : cursor.topicId;
-    }
-    for (InFlightFetch call : List.copyOf(state.inFlight)) {
-      again = Math.min(again, giveUpSilent(call, view, now));
-    }
-    return again;
+  private void send(InFlightFetch fetch, BrokerAddress address) {
+    long timeout = fetch.request().getMaxWaitMillis() + TIMEOUT_MILLIS;
+    FetchRequest request =
+        fetch.request().toBuilder().setContext(metadata.context(timeout)).build();
+    ResponseHandler<FetchResponse> callback =
+        new ResponseHandler<>() {
+          @Override
+          public void onResponse(FetchResponse response, ByteBuf payload) {
+            responses.onResponse(fetch, response, payload);
+            send();
+          }
+
+          @Override
+          public void onFailure(MillraceException failure) {
+            responses.onFailure(fetch, failure);
+            send();
+          }
+        };
+    context
+        .connections()
+        .send(address, fetch.broker(), Api.FETCH, request, null, timeout, callback);
   }
 
-  /** A leader that is paused or cut off does not say NOT_LEADER: the metadata must. */
-  private long giveUpSilent(InFlightFetch call, ClusterView view, long now) {
-    long answerBy =
-        call.sentNanos()
-            + TimeUnit.MILLISECONDS.toNanos(call.request().getMaxWaitMillis() + SILENT_MILLIS);
-    if (now < answerBy) {
-      return answerBy;
-    }
-    boolean anyLeft = false;
-    for (InFlightFetch.Part part : call.parts()) {
-      Cursor cursor = part.cursor();
-      if (state.isCurrent(call, part)) {
-        int leader = FetchState.leader(cursor, view);
-        if (leader != call.broker() && view.broker(leader) != null) {
-          cursor.fetch = null;
-          cursor.lastError = "broker " + call.broker() + " did not answer";
-        } else {
-          cursor.suspectedLeader = call.broker();
-          anyLeft = true;
-        }
-      }
-    }
-    if (!anyLeft) {
-      state.inFlight.remove(call);
-    }
-    return now + ASK_AGAIN_NANOS;
-  }
-
-  private void pumpAgainAt(long again, long now) {
-    if (again >= timerAtNanos) {
+  /** Sets the timer for anything that the partition waits for. */
+  private void checkPartition(Cursor cursor, ClusterView view, long now) {
+    if (cursor.failure != null) {
       return;
     }
-    timerAtNanos = again;
-    try {
-      context
-          .connections()
-          .timer()
-          .schedule(
-              () -> {
-                state.lock.lock();
-                try {
-                  timerAtNanos = timerAtNanos == again ? Ticks.NEVER : timerAtNanos;
-                } finally {
-                  state.lock.unlock();
-                }
-                if (anyDoubtsLeader()) {
-                  metadata.refreshSoon();
-                }
-                pump();
-              },
-              Math.max(0, again - now),
-              TimeUnit.NANOSECONDS);
-    } catch (RejectedExecutionException e) {
-      LOG.debug("the client is closed: no further fetches");
+    int leader = cursor.leader(view);
+    if (leader == TopicView.NO_LEADER || leader == cursor.suspectedLeader) {
+      sendAgainAt(now + METADATA_RETRY_NANOS);
+    } else if (cursor.suspectedLeader != 0) {
+      // The backoff applied to the previous leader.
+      cursor.suspectedLeader = 0;
+      cursor.retryAtNanos = 0;
+    }
+    if (cursor.isPaused(now)) {
+      sendAgainAt(cursor.pausedUntilNanos);
+    }
+    if (cursor.retryAtNanos > now) {
+      sendAgainAt(cursor.retryAtNanos);
+    } else {
+      checkTopic(cursor, view.topic(cursor.partition.topic()), leader);
     }
   }
 
-  private boolean anyDoubtsLeader() {
-    state.lock.lock();
-    try {
-      ClusterView view = metadata.view();
-      for (Cursor cursor : state.cursors.values()) {
-        boolean doubts =
-            cursor.suspectedLeader != 0 || view.broker(FetchState.leader(cursor, view)) == null;
-        if (cursor.failure == null && doubts) {
-          return true;
+  private void checkTopic(Cursor cursor, TopicView topic, int leader) {
+    String name = cursor.partition.topic();
+    if (topic == null) {
+      MillraceException error = metadata.topicError(name, cursor.lastSeekNanos);
+      if (cursor.topicId != null && metadata.saidUnknownNanos(name) >= cursor.lastSeekNanos) {
+        failTopic(cursor, "was deleted");
+      } else if (error != null) {
+        state.fail(cursor, error);
+      } else {
+        metadata.want(name);
+        cursor.metadataMissing("waiting for topic metadata; brokers: " + metadata.failures());
+      }
+    } else if (cursor.isRecreated(topic)) {
+      failTopic(cursor, "was deleted and created again; assign it again to read the new topic");
+    } else if (cursor.partition.partition() >= topic.partitions()) {
+      state.fail(cursor, topic.partitionError(cursor.partition.partition()));
+    } else {
+      cursor.topicId = topic.id();
+      if (leader == TopicView.NO_LEADER) {
+        cursor.metadataMissing("no leader is known");
+      } else {
+        cursor.metadataAvailable();
+      }
+    }
+  }
+
+  private void failTopic(Cursor cursor, String problem) {
+    String name = cursor.partition.topic();
+    state.fail(cursor, new UnknownTopicException(name, "topic '" + name + "' " + problem));
+  }
+
+  private static long overdueAt(InFlightFetch fetch) {
+    long millis = fetch.request().getMaxWaitMillis() + OVERDUE_MILLIS;
+    return fetch.sentNanos() + TimeUnit.MILLISECONDS.toNanos(millis);
+  }
+
+  /** A paused or isolated leader sends no NOT_LEADER error, so consult the metadata instead. */
+  private void checkOverdue(InFlightFetch fetch, ClusterView view, long now) {
+    if (now < overdueAt(fetch)) {
+      sendAgainAt(overdueAt(fetch));
+      return;
+    }
+    for (Cursor cursor : fetch.cursors()) {
+      if (cursor.fetch == fetch) {
+        int leader = cursor.leader(view);
+        if (leader == fetch.broker() || leader == TopicView.NO_LEADER) {
+          cursor.suspectedLeader = fetch.broker();
+        } else {
+          cursor.fetch = null;
+          cursor.lastError = "broker " + fetch.broker() + " did not respond";
         }
       }
-      return false;
-    } finally {
-      state.lock.unlock();
     }
+    if (fetch.cursors().stream().noneMatch(cursor -> cursor.fetch == fetch)) {
+      state.inFlight.remove(fetch);
+    }
+  }
+
+  /** An offset lookup for a seek to the start, the end or a time. */
+  private record Lookup(Cursor cursor, OffsetSpec spec, int generation) {}
+
+  private Map<TopicPartition, Lookup> dueLookups(long now) {
+    Map<TopicPartition, Lookup> due = new LinkedHashMap<>();
+    for (Cursor cursor : state.cursors.values()) {
+      boolean needed = !cursor.hasPosition() && !cursor.lookingUp && cursor.failure == null;
+      if (needed && cursor.topicId != null && cursor.retryAtNanos <= now) {
+        cursor.lookingUp = true;
+        due.put(cursor.partition, new Lookup(cursor, cursor.lookup, cursor.generation));
+      }
+    }
+    return due;
+  }
+
+  private void lookUp(Map<TopicPartition, Lookup> lookups) {
+    Map<TopicPartition, OffsetSpec> specs = new LinkedHashMap<>();
+    lookups.forEach((tp, lookup) -> specs.put(tp, lookup.spec()));
+    var results = context.offsets().lookUpEach(specs, context.config().requestTimeoutMillis());
+    for (Lookup lookup : lookups.values()) {
+      results
+          .get(lookup.cursor().partition)
+          .whenComplete(
+              (found, failure) ->
+                  state.update(context.guard(() -> onLookup(lookup, found, failure))));
+    }
+  }
+
+  private void onLookup(Lookup lookup, OffsetAndTime found, Throwable failure) {
+    Cursor cursor = lookup.cursor();
+    if (cursor.generation != lookup.generation()) {
+      return;
+    }
+    cursor.lookingUp = false;
+    if (failure == null) {
+      cursor.seek(found.offset());
+    } else if (!(Futures.unwrap(failure) instanceof MillraceException error)) {
+      context.fatal(failure);
+    } else if (error instanceof UnknownTopicException
+        || FetchResponseHandler.isPermanent(error.code())) {
+      state.fail(cursor, error);
+    } else {
+      cursor.retryLater(error.getMessage(), 0);
+    }
+    scheduleSend(0);
+  }
+
+  /** Runs {@link #send} on an event loop within the delay. Calls are coalesced. */
+  void scheduleSend(long delayNanos) {
+    state.update(() -> sendAgainAt(Ticks.now() + delayNanos));
+  }
+
+  /** An earlier timer suffices, because {@link #send} sets the next one. */
+  private void sendAgainAt(long nanos) {
+    if (nanos != Ticks.NEVER && timers.floor(nanos) == null) {
+      timers.add(nanos);
+      context.schedule(() -> onTimer(nanos), nanos - Ticks.now());
+    }
+  }
+
+  private void onTimer(long nanos) {
+    boolean refresh =
+        state.withLock(
+            () -> {
+              timers.remove(nanos);
+              return isRefreshDue();
+            });
+    if (refresh) {
+      metadata.refreshSoon();
+    }
+    send();
+  }
+
+  private boolean isRefreshDue() {
+    if (Ticks.now() < nextRefreshNanos) {
+      return false;
+    }
+    nextRefreshNanos = Ticks.now() + METADATA_RETRY_NANOS;
+    ClusterView view = metadata.view();
+    return state.cursors.values().stream()
+        .filter(cursor -> cursor.failure == null)
+        .anyMatch(
+            cursor -> cursor.suspectedLeader != 0 || cursor.leader(view) == TopicView.NO_LEADER);
   }
 }

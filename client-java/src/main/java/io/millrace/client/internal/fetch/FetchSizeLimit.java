@@ -4,39 +4,39 @@ import io.millrace.client.consumer.ReaderConfig;
 import java.util.List;
 
 /**
- * How many bytes a fetch asks for: the configured number, but less where it would be wasted. Over a
- * line that is too slow for a large answer the broker gives up in the middle, and nothing of it can
- * be used; so after each answer that did not arrive the next one is half as large.
+ * Adapts the maximum response size to the connection. On a slow link a large response times out and
+ * is lost entirely, so the limit halves after each lost response and doubles after each received
+ * one.
  *
- * <p>Threads: under the reader's lock.
+ * <p>Guarded by the fetcher's lock.
  */
 final class FetchSizeLimit {
 
-  private static final int LEAST_BYTES = 64 << 10;
+  private static final int MIN_BYTES = 64 << 10;
 
-  /** Of what was dropped during a hold, and may have to be dropped again by the next one. */
-  private static final int AFTER_HOLD_BYTES = 256 << 10;
+  /** The limit for records that one pause has dropped and the next pause may drop again. */
+  private static final int REFETCH_BYTES = 256 << 10;
 
-  private final int mostBytes;
-  private final int leastBytes;
+  private final int maxBytes;
+  private final int minBytes;
   private int bytes;
 
   FetchSizeLimit(ReaderConfig config) {
-    mostBytes = config.maxBytes();
-    leastBytes = Math.min(mostBytes, Math.max(LEAST_BYTES, config.minBytes()));
-    bytes = mostBytes;
+    maxBytes = config.maxBytes();
+    minBytes = Math.min(maxBytes, Math.max(MIN_BYTES, config.minBytes()));
+    bytes = maxBytes;
   }
 
-  void lost() {
-    bytes = Math.max(leastBytes, bytes / 2);
+  void responseLost() {
+    bytes = Math.max(minBytes, bytes / 2);
   }
 
-  void arrived() {
-    bytes = (int) Math.min(mostBytes, 2L * bytes);
+  void responseReceived() {
+    bytes = (int) Math.min(maxBytes, 2L * bytes);
   }
 
-  int bytesFor(List<Cursor> asked) {
-    boolean again = asked.stream().anyMatch(Cursor::isFetchedAgain);
-    return again ? Math.min(bytes, Math.max(leastBytes, AFTER_HOLD_BYTES)) : bytes;
+  int bytesFor(List<Cursor> cursors) {
+    boolean refetch = cursors.stream().anyMatch(Cursor::isRefetching);
+    return refetch ? Math.min(bytes, Math.max(minBytes, REFETCH_BYTES)) : bytes;
   }
 }

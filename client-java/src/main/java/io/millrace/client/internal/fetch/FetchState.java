@@ -1,145 +1,111 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.internal.metadata.ClusterView;
-import io.millrace.client.internal.metadata.TopicView;
-import io.millrace.client.internal.util.Backoff;
-import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import java.util.ArrayList;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 
 /**
- * What the application's thread and the event loops share of a reader.
+ * The state of a {@link Fetcher} that the application's threads share with the event loops.
  *
- * <p>Owns: the cursors and the list of fetches under way. Threads: all of it is guarded by the
- * lock, which is held for bookkeeping only, never while decoding or waiting for the network: event
- * loops take it too.
+ * <p>One lock guards all fields and cursors. Event loops take it, so it is never held while
+ * decoding, sending or calling the application.
  */
 final class FetchState {
 
-  private static final Backoff BACKOFF = new Backoff(20, 500);
-
   final ReentrantLock lock = new ReentrantLock();
 
-  /** Something arrived, failed or was closed. */
+  /** Signalled when records arrive, credit is released, a partition fails or the fetcher closes. */
   final Condition changed = lock.newCondition();
 
+  final Prefetch prefetch;
   final Map<TopicPartition, Cursor> cursors = new LinkedHashMap<>();
-  final Set<InFlightFetch> inFlight = new LinkedHashSet<>();
+  final Set<InFlightFetch> inFlight = Collections.newSetFromMap(new IdentityHashMap<>());
 
-  /** Whose batches are read outside the lock at this moment; null = nobody's. */
+  /** The cursor whose first batch is being read outside the lock, or null. */
   Cursor collecting;
 
-  /** Records in hand of partitions that were taken away meanwhile. */
-  long stray;
+  /** Unacknowledged records of partitions that have been removed. They still use credit. */
+  long orphaned;
 
-  /** Credit for records that are being handed over at this moment. */
+  /** Credit set aside for the delivery in progress. */
   long reserved;
 
+  int expectedPartitions;
   long recordsLost;
-
-  /** Somebody should look though no record is there: ends one {@link Fetcher#await}. */
   boolean woken;
+  volatile boolean closed;
+  private long turn;
 
-  private volatile boolean closed;
-
-  boolean isClosed() {
-    return closed;
+  FetchState(Prefetch prefetch) {
+    this.prefetch = prefetch;
   }
 
-  void close() {
+  <T> T withLock(Supplier<T> action) {
     lock.lock();
     try {
-      closed = true;
-      cursors.clear();
+      return action.get();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Applies a change under the lock and wakes the waiting thread. */
+  void update(Runnable change) {
+    lock.lock();
+    try {
+      change.run();
       changed.signalAll();
     } finally {
       lock.unlock();
     }
   }
 
-  List<Cursor> all() {
-    lock.lock();
-    try {
-      return new ArrayList<>(cursors.values());
-    } finally {
-      lock.unlock();
-    }
+  long nextTurn() {
+    return ++turn;
   }
 
-  /** Records that the application has and has not processed; never more than the prefetch. */
-  long inHand() {
-    long sum = stray;
+  long unacknowledged() {
+    long sum = orphaned;
     for (Cursor cursor : cursors.values()) {
       sum += cursor.unacknowledged;
     }
     return sum;
   }
 
-  /**
-   * What waits here of partitions on hold may take so many bytes in all, so that there is always
-   * room for the others. Beyond it each keeps an equal share: its oldest batches, which are the
-   * first that are needed.
-   */
-  void trimPausedBuffers(long bytes, long nowNanos) {
-    List<Cursor> onHold = new ArrayList<>();
-    long sum = 0;
-    for (Cursor cursor : cursors.values()) {
-      if (cursor.bufferedBytes > 0 && cursor.isPaused(nowNanos)) {
-        onHold.add(cursor);
-        sum += cursor.bufferedBytes;
-      }
-    }
-    if (sum <= bytes) {
-      return;
-    }
-    for (Cursor cursor : onHold) {
-      if (cursor != collecting) {
-        cursor.keepOldest(bytes / onHold.size());
+  /** Limits paused partitions to half of the buffer, so that they cannot block the others. */
+  void trimPausedBuffers(long now) {
+    long maxBytes = prefetch.bytes() / 2;
+    List<Cursor> paused =
+        cursors.values().stream().filter(c -> c.bufferedBytes > 0 && c.isPaused(now)).toList();
+    if (paused.stream().mapToLong(c -> c.bufferedBytes).sum() > maxBytes) {
+      for (Cursor cursor : paused) {
+        if (cursor != collecting) {
+          cursor.trimBuffer(maxBytes / paused.size());
+        }
       }
     }
   }
 
-  /** Null when the partition was sought or unassigned since that generation. */
-  Cursor current(TopicPartition partition, int generation) {
-    Cursor cursor = cursors.get(partition);
-    return cursor == null || cursor.generation != generation ? null : cursor;
-  }
-
-  /** False when the partition was sought or unassigned meanwhile: the answer is stale. */
-  boolean isCurrent(InFlightFetch call, InFlightFetch.Part part) {
-    Cursor cursor = part.cursor();
-    return cursor.fetch == call
-        && cursor.generation == part.generation()
-        && cursors.get(cursor.partition) == cursor;
+  void remove(Cursor cursor) {
+    if (cursors.remove(cursor.partition, cursor)) {
+      orphaned += cursor.unacknowledged;
+      cursor.unacknowledged = 0;
+      cursor.discardBuffer();
+    }
   }
 
   void fail(Cursor cursor, MillraceException failure) {
     cursor.failure = failure;
-    cursor.lastError = failure.getMessage();
     woken = true;
     changed.signalAll();
-  }
-
-  void retry(Cursor cursor, String trouble, int throttleMillis) {
-    long wait =
-        Math.max(BACKOFF.nanos(cursor.failures++), TimeUnit.MILLISECONDS.toNanos(throttleMillis));
-    cursor.notBeforeNanos = Ticks.now() + wait;
-    cursor.lastError = trouble;
-    cursor.placeUnknown = false;
-  }
-
-  /** Broker id, NO_LEADER when unknown. */
-  static int leader(Cursor cursor, ClusterView view) {
-    TopicView topic = view.topic(cursor.partition.topic());
-    return topic == null ? TopicView.NO_LEADER : topic.leader(cursor.partition.partition());
   }
 }

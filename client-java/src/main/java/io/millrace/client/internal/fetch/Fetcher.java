@@ -1,436 +1,332 @@
 package io.millrace.client.internal.fetch;
 
 import com.google.protobuf.ByteString;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.metadata.OffsetLookup;
+import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.ReentrantLock;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.BooleanSupplier;
 
 /**
- * The records of the partitions that a member of a group holds: the reader's way of fetching, with
- * claims, records processed in any order, and partitions that come and go.
+ * Fetches a changing set of partitions in the background and delivers their records on demand.
+ * Readers and consumers are both built on this class.
  *
- * <p>CreditNeverExceeded: records taken with {@link #take} and not given back with {@link
- * #processed} are never more than the prefetch, whatever brokers send. Counted here, for every
- * record; with {@code -Dmillrace.checks=true} more is an error.
+ * <p>Each record returned by {@link #take} uses one credit until it is {@linkplain Handle#release
+ * released}. The credit in use never exceeds the prefetch limit, regardless of batch sizes. {@code
+ * FairCredit} divides it among the partitions.
  *
- * <p>Threads: take and await by one thread at a time, the rest from any. A gate is called by take,
- * without a lock of the feed.
+ * <p>Only one thread at a time may take, await or seek. All other methods are thread-safe.
  */
 public final class Fetcher {
 
-  private static final Logger LOG = LoggerFactory.getLogger(Fetcher.class);
-  private static final boolean CHECKS = Boolean.getBoolean("millrace.checks");
+  /** How long released credit may accumulate while all workers are busy. */
+  private static final long LINGER_NANOS = TimeUnit.MILLISECONDS.toNanos(4);
 
-  /** So long credit may be gathered where nobody waits for it. */
-  private static final long GATHER_MILLIS = 4;
-
-  /** Of the prefetch: this share of it is never kept back to gather more. */
-  private static final int GATHERED_SHARE = 8;
-
-  /** Says of each record whether it may be handed over. */
+  /** Decides whether a record is delivered. Called by {@link #take} without the fetcher's lock. */
   public interface Filter {
-
-    /** It goes to the application. */
     long DELIVER = 0;
 
-    /** It is passed over, and costs nothing. */
+    /** Drops the record without using credit. */
     long SKIP = -1;
 
     /**
-     * {@link #DELIVER}, {@link #SKIP}, or a time in {@link Ticks} until which the partition stops
-     * before this record; {@link Ticks#NEVER} = until {@link Handle#resume}.
+     * Returns {@link #DELIVER}, {@link #SKIP}, or a {@link Ticks} time until which the partition
+     * pauses before this record. {@link Ticks#NEVER} pauses it until {@link Handle#resume}.
      */
     long check(RecordView record);
   }
 
-  /** A record with the partition that it came from. */
+  /** A record and the handle through which its credit is released. */
   public record Delivery(Handle handle, ConsumerRecord<byte[], byte[]> record) {}
 
-  private final ReaderConfig config;
-  private final FetchState state = new FetchState();
-  private final FetchSender fetches;
-  private final FetchCollector handover;
-  private final ClientContext context;
-  private final int capPerPartition;
-  private final AtomicBoolean pumpDue = new AtomicBoolean();
-  private final AtomicBoolean pumpLaterDue = new AtomicBoolean();
-  private volatile boolean relaxed;
+  private final MetadataCache metadata;
+  private final FetchState state;
+  private final FetchSender sender;
+  private final FetchCollector collector;
+  private volatile boolean workersBusy;
   private long maxUnacknowledged;
 
-  /**
-   * @param capPerPartition records in hand of one partition at most; 0 = only the prefetch counts
-   */
-  public Fetcher(
-      ClientContext context,
-      ReaderConfig config,
-      int capPerPartition,
-      String group,
-      String member) {
-    this.context = context;
-    this.config = config;
-    this.capPerPartition = capPerPartition;
-    OffsetLookup offsets = context.offsets();
-    this.fetches =
-        new FetchSender(context, config, state, offsets, new GroupIdentity(group, member));
-    this.handover = new FetchCollector(config, state, fetches::pump);
+  /** Creates a fetcher for a group member, or for a reader if both names are empty. */
+  public Fetcher(ClientContext context, ReaderConfig config, String group, String member) {
+    this.metadata = context.metadata();
+    this.state = new FetchState(config.prefetch());
+    this.sender = new FetchSender(context, config, state, group, member);
+    this.collector = new FetchCollector(state, config.maxDecompressedBytes());
   }
 
-  /** One partition from when it was added until it is removed; later calls do no harm. */
-  public final class Handle {
-    private final Cursor cursor;
-
-    private Handle(Cursor cursor) {
-      this.cursor = cursor;
-    }
-
-    public Filter filter() {
-      return cursor.gate;
-    }
-
-    /** Taken by retention before they were read, and passed over. */
-    public long recordsLost() {
-      state.lock.lock();
-      try {
-        return cursor.recordsLost;
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    /** Gives credit back. */
-    public void release(int records, long processedUpTo) {
-      boolean gather;
-      state.lock.lock();
-      try {
-        cursor.processed = Math.max(cursor.processed, processedUpTo);
-        long own = Math.min(records, cursor.unacknowledged);
-        cursor.unacknowledged -= own;
-        state.stray -= Math.min(records - own, state.stray);
-        state.changed.signalAll();
-        long free = config.prefetchRecords() - state.inHand();
-        gather = relaxed && free * GATHERED_SHARE < config.prefetchRecords();
-      } finally {
-        state.lock.unlock();
-      }
-      if (gather) {
-        pumpLater();
-      } else {
-        pumpSoon();
-      }
-    }
-
-    /** False when no credit is left. */
-    public boolean tryAcquire() {
-      state.lock.lock();
-      try {
-        if (state.inHand() + state.reserved >= config.prefetchRecords()) {
-          return false;
-        }
-        if (isCurrent()) {
-          cursor.unacknowledged++;
-        } else {
-          state.stray++;
-        }
-        noteInHand();
-        return true;
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    /** Nothing more is handed over until {@link #resume}. */
-    public void pause() {
-      locked(() -> cursor.pause(Ticks.NEVER));
-    }
-
-    /** Ends a hold without a time; one until a time ends by itself. */
-    public void resume() {
-      boolean ended;
-      state.lock.lock();
-      try {
-        ended = cursor.pausedUntilNanos == Ticks.NEVER;
-        if (ended) {
-          cursor.resume();
-          state.changed.signalAll();
-        }
-      } finally {
-        state.lock.unlock();
-      }
-      if (ended) {
-        pumpSoon();
-      }
-    }
-
-    /** Records in hand count until they are processed; nothing else of it remains. */
-    public void remove() {
-      locked(
-          () -> {
-            if (isCurrent()) {
-              state.cursors.remove(cursor.partition);
-              cursor.generation++;
-              state.stray += cursor.unacknowledged;
-              cursor.unacknowledged = 0;
-              cursor.batches.clear();
-            }
-          });
-      pumpSoon();
-    }
-
-    /** The next offset to be handed over. */
-    public long position() {
-      state.lock.lock();
-      try {
-        return cursor.position;
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    /** What stops the partition for good; null = nothing does. */
-    public MillraceException failure() {
-      state.lock.lock();
-      try {
-        return cursor.failure;
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    /** Why nothing arrives of it. */
-    public String health() {
-      state.lock.lock();
-      try {
-        return HealthText.of(cursor, Ticks.now());
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    /** True when it waits for new records, and {@link #health} has nothing else to tell. */
-    public boolean isIdle() {
-      state.lock.lock();
-      try {
-        return HealthText.isIdle(cursor, Ticks.now());
-      } finally {
-        state.lock.unlock();
-      }
-    }
-
-    private boolean isCurrent() {
-      return state.cursors.get(cursor.partition) == cursor;
-    }
-  }
-
-  /** Begins to fetch at that offset; replaces what was there of the partition. */
+  /** Starts fetching a claimed partition at {@code offset}, replacing any earlier handle for it. */
   public Handle add(
       TopicPartition partition, ByteString topicId, long offset, long claimEpoch, Filter filter) {
     Cursor cursor = new Cursor(partition);
     cursor.topicId = topicId;
     cursor.claimEpoch = claimEpoch;
-    cursor.gate = filter;
-    cursor.cap = capPerPartition;
     cursor.seek(offset);
-    cursor.part = new Handle(cursor);
-    return added(cursor);
+    Handle handle = add(cursor, filter);
+    sender.scheduleSend(0);
+    return handle;
   }
 
-  private Handle added(Cursor cursor) {
-    locked(
+  /** Adds a reader's partition. Sends no request, because the application may seek first. */
+  Handle add(TopicPartition partition, OffsetSpec start) {
+    Cursor cursor = new Cursor(partition);
+    cursor.seek(start);
+    return add(cursor, record -> Filter.DELIVER);
+  }
+
+  private Handle add(Cursor cursor, Filter filter) {
+    cursor.handle = new Handle(cursor, filter);
+    state.update(
         () -> {
-          Cursor before = state.cursors.put(cursor.partition, cursor);
-          if (before != null) {
-            before.generation++;
-            state.stray += before.unacknowledged;
-            before.unacknowledged = 0;
+          Cursor previous = state.cursors.get(cursor.partition);
+          if (previous != null) {
+            state.remove(previous);
           }
+          state.cursors.put(cursor.partition, cursor);
         });
-    context.metadata().want(cursor.partition.topic());
-    pumpSoon();
-    return cursor.part;
+    metadata.want(cursor.partition.topic());
+    return cursor.handle;
   }
 
-  /** What can be had now; each record's gate has let it through. */
-  public List<Delivery> take(int most) {
-    long room;
-    state.lock.lock();
-    try {
-      state.woken = false;
-      room = Math.max(0, Math.min(most, config.prefetchRecords() - state.inHand()));
-      state.reserved = room;
-    } finally {
-      state.lock.unlock();
-    }
-    List<Delivery> records = new ArrayList<>();
-    try {
-      if (room > 0) {
-        handover.collect(
-            (int) room, (cursor, record) -> records.add(new Delivery(cursor.part, record)));
-      }
-    } finally {
-      locked(
-          () -> {
-            state.reserved = 0;
-            noteInHand();
-          });
-    }
-    // Also without a record: a partition may have been put on hold, and leaves room for others.
-    fetches.pump();
+  /** Sets the size of the assignment, so that credit is reserved for partitions not yet added. */
+  public void expectPartitions(int count) {
+    state.update(() -> state.expectedPartitions = count);
+  }
+
+  /** Returns up to {@code maxRecords} buffered records without blocking. */
+  public List<Delivery> take(int maxRecords) {
+    List<Delivery> records =
+        state.withLock(
+            () -> {
+              List<Delivery> collected = collector.collect(maxRecords);
+              checkCredit();
+              return collected;
+            });
+    sender.send();
     return records;
   }
 
-  private void noteInHand() {
-    long unacknowledged = state.inHand();
-    maxUnacknowledged = Math.max(maxUnacknowledged, unacknowledged);
-    if (CHECKS && unacknowledged > config.prefetchRecords()) {
+  private void checkCredit() {
+    maxUnacknowledged = Math.max(maxUnacknowledged, state.unacknowledged());
+    if (maxUnacknowledged > state.prefetch.records()) {
       throw new IllegalStateException(
-          "CreditNeverExceeded: "
-              + unacknowledged
-              + " records in hand of "
-              + config.prefetchRecords());
+          maxUnacknowledged + " unacknowledged records exceed " + state.prefetch);
     }
   }
 
-  /** Waits until something can be taken, {@link #wakeup}, a failure, or the time is over. */
+  /** Waits for deliverable records, a partition failure, {@link #wakeup} or the timeout. */
   public void await(long timeoutNanos) throws InterruptedException {
-    fetches.pump();
-    long deadline = Ticks.now() + timeoutNanos;
+    awaitUntil(() -> consumeWakeup() || collector.hasDeliverableRecords(), timeoutNanos);
+  }
+
+  private boolean consumeWakeup() {
+    boolean woken = state.woken;
+    state.woken = false;
+    return woken;
+  }
+
+  private void awaitUntil(BooleanSupplier condition, long timeoutNanos)
+      throws InterruptedException {
+    sender.send();
     state.lock.lockInterruptibly();
     try {
-      while (!state.woken && !state.isClosed() && !isAnythingReady()) {
-        long left = deadline - Ticks.now();
-        if (left <= 0) {
-          return;
-        }
-        state.changed.awaitNanos(left);
+      long remaining = timeoutNanos;
+      while (!condition.getAsBoolean() && !state.closed && remaining > 0) {
+        remaining = state.changed.awaitNanos(remaining);
       }
-      state.woken = false;
     } finally {
       state.lock.unlock();
     }
   }
 
-  private boolean isAnythingReady() {
-    boolean credit = state.inHand() < config.prefetchRecords();
-    long now = Ticks.now();
-    for (Cursor cursor : state.cursors.values()) {
-      if (credit && cursor.isReady(now)) {
-        return true;
-      }
-    }
-    return false;
+  /** Ends the current or the next {@link #await}. */
+  public void wakeup() {
+    state.update(() -> state.woken = true);
   }
 
-  /** Ends an {@link #await}, or else the next one. */
-  public void wakeup() {
-    locked(
+  /** Releases the credit of every delivered record. */
+  void releaseAll() {
+    state.update(
         () -> {
-          state.woken = true;
-          state.changed.signalAll();
+          state.orphaned = 0;
+          for (Cursor cursor : state.cursors.values()) {
+            cursor.processed = cursor.position;
+            cursor.unacknowledged = 0;
+          }
         });
   }
 
+  /** Sends the fetches and offset lookups that are due. */
+  void sendRequests() {
+    sender.send();
+  }
+
+  /** While all workers are busy, releases are batched instead of causing one request each. */
+  public void setWorkersBusy(boolean busy) {
+    boolean becameIdle = workersBusy && !busy;
+    workersBusy = busy;
+    if (becameIdle) {
+      sender.scheduleSend(0);
+    }
+  }
+
+  /** Returns how many records were skipped because retention had deleted them. */
   public long recordsLost() {
-    state.lock.lock();
-    try {
-      return state.recordsLost;
-    } finally {
-      state.lock.unlock();
-    }
+    return state.withLock(() -> state.recordsLost);
   }
 
-  /** Records that the application has and has not processed. */
+  /** Returns the credit in use, in records. */
   public long unacknowledged() {
-    state.lock.lock();
-    try {
-      return state.inHand();
-    } finally {
-      state.lock.unlock();
-    }
+    return state.withLock(state::unacknowledged);
   }
 
-  /** The largest number of records in hand that there ever was. */
+  /** Returns the highest value that {@link #unacknowledged} has had. */
   public long maxUnacknowledged() {
-    state.lock.lock();
-    try {
-      return maxUnacknowledged;
-    } finally {
-      state.lock.unlock();
-    }
+    return state.withLock(() -> maxUnacknowledged);
   }
 
-  /**
-   * While everybody has enough to do, credit is gathered for a moment before more is asked for:
-   * otherwise every single record processed would become a request.
-   */
-  public void setWorkersBusy(boolean on) {
-    boolean was = relaxed;
-    relaxed = on;
-    if (was && !on && pumpLaterDue.get()) {
-      pumpSoon();
-    }
-  }
-
-  private void pumpLater() {
-    if (pumpLaterDue.compareAndSet(false, true)) {
-      try {
-        context
-            .connections()
-            .timer()
-            .schedule(
-                () -> {
-                  pumpLaterDue.set(false);
-                  fetches.pump();
-                },
-                GATHER_MILLIS,
-                TimeUnit.MILLISECONDS);
-      } catch (RejectedExecutionException e) {
-        LOG.debug("the client is closed: no further fetches");
-      }
-    }
-  }
-
-  /** Many calls become one pump, on an event loop. */
-  private void pumpSoon() {
-    if (pumpDue.compareAndSet(false, true)) {
-      try {
-        context
-            .connections()
-            .timer()
-            .execute(
-                () -> {
-                  pumpDue.set(false);
-                  fetches.pump();
-                });
-      } catch (RejectedExecutionException e) {
-        LOG.debug("the client is closed: no further fetches");
-      }
-    }
-  }
-
-  private void locked(Runnable action) {
-    ReentrantLock lock = state.lock;
-    lock.lock();
-    try {
-      action.run();
-    } finally {
-      lock.unlock();
-    }
+  boolean isClosed() {
+    return state.closed;
   }
 
   public void close() {
-    fetches.close();
+    sender.close();
+    state.update(
+        () -> {
+          state.closed = true;
+          List.copyOf(state.cursors.values()).forEach(state::remove);
+        });
+  }
+
+  /** Controls one partition. It remains safe to use after the partition is removed. */
+  public final class Handle {
+    private final Cursor cursor;
+    private final Filter filter;
+
+    private Handle(Cursor cursor, Filter filter) {
+      this.cursor = cursor;
+      this.filter = filter;
+    }
+
+    TopicPartition partition() {
+      return cursor.partition;
+    }
+
+    public Filter filter() {
+      return filter;
+    }
+
+    /** Releases credit. All records below the offset {@code processedUpTo} are acknowledged. */
+    public void release(int records, long processedUpTo) {
+      state.update(
+          () -> {
+            cursor.processed = Math.max(cursor.processed, processedUpTo);
+            long own = Math.min(records, cursor.unacknowledged);
+            cursor.unacknowledged -= own;
+            state.orphaned -= Math.min(records - own, state.orphaned);
+            boolean wellSupplied = state.unacknowledged() > state.prefetch.records() * 3L / 4;
+            sender.scheduleSend(workersBusy && wellSupplied ? LINGER_NANOS : 0);
+          });
+    }
+
+    /** Takes one credit for a record whose credit was released early. Fails if none is free. */
+    public boolean tryAcquire() {
+      return state.withLock(
+          () -> {
+            if (state.unacknowledged() + state.reserved >= state.prefetch.records()) {
+              return false;
+            }
+            if (state.cursors.get(cursor.partition) == cursor) {
+              cursor.unacknowledged++;
+            } else {
+              state.orphaned++;
+            }
+            checkCredit();
+            return true;
+          });
+    }
+
+    /** Stops fetching and delivery until {@link #resume}. */
+    public void pause() {
+      state.update(() -> cursor.pausedUntilNanos = Ticks.NEVER);
+    }
+
+    /** Ends an indefinite pause. A timed pause ends by itself. */
+    public void resume() {
+      state.update(
+          () -> {
+            if (cursor.pausedUntilNanos == Ticks.NEVER) {
+              cursor.pausedUntilNanos = 0;
+              sender.scheduleSend(0);
+            }
+          });
+    }
+
+    /** Stops fetching for good. Delivered records use credit until they are released. */
+    public void remove() {
+      state.update(() -> state.remove(cursor));
+      sender.scheduleSend(0);
+    }
+
+    void seek(long offset) {
+      state.update(() -> cursor.seek(offset));
+      metadata.want(cursor.partition.topic());
+    }
+
+    void seek(OffsetSpec spec) {
+      state.update(() -> cursor.seek(spec));
+    }
+
+    void fail(MillraceException failure) {
+      state.update(() -> state.fail(cursor, failure));
+    }
+
+    /** Waits for a pending offset lookup and returns whether the position is known. */
+    boolean awaitPosition(long timeoutNanos) throws InterruptedException {
+      if (!state.withLock(cursor::hasPosition)) {
+        awaitUntil(() -> cursor.hasPosition() || cursor.failure != null, timeoutNanos);
+      }
+      return state.withLock(cursor::hasPosition);
+    }
+
+    /** Returns true if the topic was not found, or has been deleted and created again. */
+    boolean isTopicGone() {
+      TopicView topic = metadata.view().topic(cursor.partition.topic());
+      return failure() instanceof UnknownTopicException
+          || (topic != null && state.withLock(() -> cursor.isRecreated(topic)));
+    }
+
+    /** Returns the offset of the next record to deliver. */
+    public long position() {
+      return state.withLock(() -> cursor.position);
+    }
+
+    /** Returns how many of the partition's records were skipped because of retention. */
+    public long recordsLost() {
+      return state.withLock(() -> cursor.recordsLost);
+    }
+
+    /** Returns the error that has stopped the partition, or null. */
+    public MillraceException failure() {
+      return state.withLock(() -> cursor.failure);
+    }
+
+    /** Returns one line with the position, the current activity and the last error. */
+    public String health() {
+      return state.withLock(() -> cursor.describe(Ticks.now()));
+    }
+
+    /** Returns true if the partition is healthy and only waits for new records. */
+    public boolean isIdle() {
+      return state.withLock(() -> cursor.isIdle(Ticks.now()));
+    }
   }
 }

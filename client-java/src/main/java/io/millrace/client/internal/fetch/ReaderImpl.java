@@ -1,22 +1,18 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.errors.ClientClosedException;
-import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.metadata.MetadataCache;
-import io.millrace.client.internal.metadata.OffsetLookup;
-import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.serialization.Serde;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -24,323 +20,238 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.stream.IntStream;
 
 /**
- * The application's side of a reader: assignment, positions and the wait in poll. {@link
- * FetchSender} brings the batches, {@link FetchCollector} decodes them.
- *
- * <p>Threads: see {@link Reader}.
+ * Implements {@link Reader} on a {@link Fetcher}. Each poll releases the previous poll's credit.
  */
-public final class ReaderImpl implements Reader {
+public final class ReaderImpl<K, V> implements Reader<K, V> {
 
   private final ClientContext context;
   private final ReaderConfig config;
-  private final MetadataCache metadata;
-  private final FetchState state = new FetchState();
-  private final FetchSender fetches;
-  private final FetchCollector handover;
-  private final OffsetLookup offsets;
-  private final Consumer<ReaderImpl> onClose;
+  private final Serde<K> keySerde;
+  private final Serde<V> valueSerde;
+  private final Consumer<Reader<K, V>> onClose;
+  private final Fetcher fetcher;
   private final AtomicBoolean woken = new AtomicBoolean();
+  private final Map<TopicPartition, MillraceException> reportedFailures = new HashMap<>();
 
-  public ReaderImpl(ClientContext context, ReaderConfig config, Consumer<ReaderImpl> onClose) {
+  /** Replaced rather than modified, because {@link #health} reads it from other threads. */
+  private volatile Map<TopicPartition, Fetcher.Handle> handles = Map.of();
+
+  public ReaderImpl(
+      ClientContext context,
+      ReaderConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      Consumer<Reader<K, V>> onClose) {
     this.context = context;
-    this.config = config;
-    this.metadata = context.metadata();
-    this.offsets = context.offsets();
-    this.fetches = new FetchSender(context, config, state, offsets, GroupIdentity.NONE);
-    this.handover = new FetchCollector(config, state, fetches::pump);
+    this.config = Checks.notNull("config", config);
+    this.keySerde = Checks.notNull("keySerde", keySerde);
+    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
     this.onClose = onClose;
+    this.fetcher = new Fetcher(context, config, "", "");
   }
-
-  // ------------------------------------------------------------------------------ assignment
 
   @Override
   public void assign(Collection<TopicPartition> partitions) {
-    Set<TopicPartition> wanted = new LinkedHashSet<>(Checks.notNull("partitions", partitions));
-    locked(
-        () -> {
-          state.cursors.keySet().retainAll(wanted);
-          for (TopicPartition tp : wanted) {
-            Cursor before = state.cursors.get(tp);
-            if (before == null || isGone(before)) {
-              Cursor cursor = new Cursor(Checks.notNull("partition", tp));
-              cursor.seek(config.start());
-              state.cursors.put(tp, cursor);
-            }
-          }
-        });
-    wanted.forEach(tp -> metadata.want(tp.topic()));
-  }
-
-  /** It was not there, or it is of a topic in whose place there is another one by now. */
-  private boolean isGone(Cursor cursor) {
-    TopicView topic = metadata.view().topic(cursor.partition.topic());
-    return cursor.failure instanceof UnknownTopicException
-        || (topic != null && cursor.isOfOlder(topic));
+    checkOpen();
+    Set<TopicPartition> distinct = new LinkedHashSet<>(Checks.notNull("partitions", partitions));
+    distinct.forEach(partition -> Checks.topicName(partition.topic()));
+    Map<TopicPartition, Fetcher.Handle> previous = new HashMap<>(handles);
+    Map<TopicPartition, Fetcher.Handle> assigned = new LinkedHashMap<>();
+    for (TopicPartition partition : distinct) {
+      Fetcher.Handle handle = previous.remove(partition);
+      boolean keep = handle != null && !handle.isTopicGone();
+      assigned.put(partition, keep ? handle : fetcher.add(partition, config.start()));
+    }
+    previous.values().forEach(Fetcher.Handle::remove);
+    reportedFailures.clear();
+    handles = assigned;
   }
 
   @Override
   public List<TopicPartition> assignAll(String topic) {
-    Checks.topicName(topic);
     checkOpen();
-    TopicView view;
     try {
-      view = metadata.awaitTopic(topic, context.config().requestTimeoutMillis());
+      int count =
+          context.metadata().awaitTopic(Checks.topicName(topic), timeoutMillis()).partitions();
+      assign(IntStream.range(0, count).mapToObj(p -> new TopicPartition(topic, p)).toList());
+      return assignment();
     } catch (InterruptedException e) {
-      throw interrupted("waiting for topic '" + topic + "'");
+      throw interrupted("the metadata of topic '" + topic + "'");
     }
-    List<TopicPartition> all = new ArrayList<>();
-    for (int p = 0; p < view.partitions(); p++) {
-      all.add(new TopicPartition(topic, p));
-    }
-    assign(all);
-    return all;
   }
 
   @Override
   public List<TopicPartition> assignment() {
-    return state.all().stream().map(c -> c.partition).toList();
+    return List.copyOf(handles.keySet());
   }
-
-  // ------------------------------------------------------------------------------ positions
 
   @Override
   public void seek(TopicPartition partition, long offset) {
     Checks.atLeast("offset", offset, 0);
-    locked(() -> assigned(partition).seek(offset));
-    metadata.want(partition.topic());
+    handle(partition).seek(offset);
   }
 
   @Override
-  public void seekToEarliest(Collection<TopicPartition> partitions) {
-    seek(partitions, OffsetSpec.earliest());
-  }
-
-  @Override
-  public void seekToLatest(Collection<TopicPartition> partitions) {
-    seek(partitions, OffsetSpec.latest());
-  }
-
-  @Override
-  public void seekToTime(Collection<TopicPartition> partitions, long timestampMillis) {
-    seek(partitions, OffsetSpec.atTime(timestampMillis));
-  }
-
-  private void seek(Collection<TopicPartition> partitions, OffsetSpec spec) {
-    locked(
-        () -> {
-          Collection<TopicPartition> wanted =
-              Checks.notNull("partitions", partitions).isEmpty()
-                  ? state.cursors.keySet()
-                  : partitions;
-          wanted.forEach(tp -> assigned(tp).seek(spec));
-        });
-    fetches.pump();
-  }
-
-  private Cursor assigned(TopicPartition partition) {
-    Cursor cursor = state.cursors.get(partition);
-    if (cursor == null) {
-      throw new IllegalArgumentException(
-          partition + " is not assigned to this reader; assigned are " + state.cursors.keySet());
-    }
-    return cursor;
+  public void seek(Collection<TopicPartition> partitions, OffsetSpec position) {
+    Checks.notNull("position", position);
+    partitions.forEach(partition -> handle(partition).seek(position));
+    fetcher.sendRequests();
   }
 
   @Override
   public long position(TopicPartition partition) {
-    fetches.pump();
-    long deadline =
-        Ticks.now() + TimeUnit.MILLISECONDS.toNanos(context.config().requestTimeoutMillis());
-    state.lock.lock();
+    Fetcher.Handle handle = handle(partition);
     try {
-      while (true) {
-        checkOpen();
-        Cursor cursor = assigned(partition);
-        if (cursor.hasPosition()) {
-          return cursor.position;
-        }
-        if (cursor.failure != null) {
-          throw cursor.failure;
-        }
-        long left = deadline - Ticks.now();
-        if (left <= 0) {
-          throw new MillraceException(
-              ErrorCode.NOT_READY,
-              "the position of "
-                  + partition
-                  + " is not known after "
-                  + context.config().requestTimeoutMillis()
-                  + " ms: "
-                  + cursor.lastError);
-        }
-        state.changed.awaitNanos(left);
+      if (handle.awaitPosition(TimeUnit.MILLISECONDS.toNanos(timeoutMillis()))) {
+        return handle.position();
       }
     } catch (InterruptedException e) {
-      throw interrupted("waiting for the position of " + partition);
-    } finally {
-      state.lock.unlock();
+      throw interrupted("the position of " + partition);
     }
+    checkOpen();
+    String message = "no position after " + timeoutMillis() + " ms for " + handle.health();
+    throw Objects.requireNonNullElse(
+        handle.failure(), new MillraceException(ErrorCode.NOT_READY, message));
   }
 
   @Override
   public Map<TopicPartition, Long> endOffsets() {
     checkOpen();
-    Map<TopicPartition, OffsetSpec> wanted = new LinkedHashMap<>();
-    assignment().forEach(tp -> wanted.put(tp, OffsetSpec.latest()));
+    Map<TopicPartition, OffsetSpec> specs = new HashMap<>();
+    handles.keySet().forEach(partition -> specs.put(partition, OffsetSpec.latest()));
     try {
-      Map<TopicPartition, OffsetAndTime> found =
-          offsets.lookUp(wanted, context.config().requestTimeoutMillis()).get();
       Map<TopicPartition, Long> ends = new HashMap<>();
-      found.forEach((tp, o) -> ends.put(tp, o.offset()));
+      var found = context.offsets().lookUp(specs, timeoutMillis()).get();
+      found.forEach((partition, end) -> ends.put(partition, end.offset()));
       return ends;
     } catch (InterruptedException e) {
-      throw interrupted("waiting for the ends of " + wanted.keySet());
+      throw interrupted("the end offsets");
     } catch (ExecutionException e) {
-      if (e.getCause() instanceof MillraceException failure) {
-        throw failure;
-      }
-      throw new IllegalStateException(e.getCause());
+      throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e);
     }
   }
-
-  // ------------------------------------------------------------------------------ reading
 
   @Override
-  public List<ConsumerRecord<byte[], byte[]>> poll(long timeoutMillis) {
-    Checks.atLeast("timeoutMillis", timeoutMillis, 0);
-    locked(
-        () ->
-            state
-                .cursors
-                .values()
-                .forEach(
-                    c -> {
-                      c.processed = c.position;
-                      c.unacknowledged = 0;
-                    }));
-    fetches.pump();
-    long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
-    while (true) {
-      List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-      handover.collect(config.maxPollRecords(), (cursor, record) -> records.add(record));
-      if (!records.isEmpty()) {
-        fetches.pump();
-        return records;
-      }
-      if (!await(deadline)) {
-        return List.of();
-      }
-    }
-  }
-
-  /** False when the poll is over; throws what needs a decision. */
-  private boolean await(long deadlineNanos) {
-    state.lock.lock();
+  public List<ConsumerRecord<K, V>> poll(Duration timeout) {
+    long deadline =
+        Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
+    fetcher.releaseAll();
     try {
       while (true) {
         checkOpen();
-        boolean something = false;
-        for (Cursor cursor : state.cursors.values()) {
-          if (cursor.failure != null) {
-            throw cursor.failure;
-          }
-          something |= cursor.isReady(Ticks.now());
+        throwFailure(false);
+        List<Fetcher.Delivery> records = fetcher.take(config.prefetch().maxPollRecords());
+        if (!records.isEmpty()) {
+          return deserialize(records);
         }
-        if (something) {
-          return true;
+        throwFailure(true);
+        if (woken.getAndSet(false) || Ticks.now() >= deadline) {
+          return List.of();
         }
-        if (woken.getAndSet(false)) {
-          return false;
-        }
-        long left = deadlineNanos - Ticks.now();
-        if (left <= 0) {
-          return false;
-        }
-        state.changed.awaitNanos(left);
+        fetcher.await(deadline - Ticks.now());
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      return false;
-    } finally {
-      state.lock.unlock();
+      return List.of();
+    } catch (Error e) {
+      // Positions may have advanced past records that the application never received.
+      context.fatal(e);
+      throw e;
     }
   }
 
-  // ------------------------------------------------------------------------------ the rest
+  /** A failure is thrown at once the first time, and repeated only when no records are ready. */
+  private void throwFailure(boolean repeat) {
+    for (Fetcher.Handle handle : handles.values()) {
+      MillraceException failure = handle.failure();
+      if (failure != null
+          && (reportedFailures.put(handle.partition(), failure) != failure || repeat)) {
+        throw failure;
+      }
+    }
+  }
+
+  /** Returns the records before the first malformed one. If there are none, throws for that one. */
+  private List<ConsumerRecord<K, V>> deserialize(List<Fetcher.Delivery> deliveries) {
+    List<ConsumerRecord<K, V>> records = new ArrayList<>(deliveries.size());
+    for (Fetcher.Delivery delivery : deliveries) {
+      ConsumerRecord<byte[], byte[]> raw = delivery.record();
+      try {
+        records.add(
+            raw.withKeyValue(keySerde.deserialize(raw.key()), valueSerde.deserialize(raw.value())));
+      } catch (RuntimeException e) {
+        // Rewind in reverse order, so that each partition ends at its first unreturned record.
+        for (int i = deliveries.size() - 1; i >= records.size(); i--) {
+          deliveries.get(i).handle().seek(deliveries.get(i).record().offset());
+        }
+        delivery
+            .handle()
+            .fail(
+                new UnreadableBatchException(
+                    raw.topicPartition(), raw.offset(), raw.offset() + 1, e));
+        if (records.isEmpty()) {
+          throwFailure(false);
+        }
+        break;
+      }
+    }
+    return records;
+  }
 
   @Override
   public void wakeup() {
     woken.set(true);
-    state.lock.lock();
-    try {
-      state.changed.signalAll();
-    } finally {
-      state.lock.unlock();
-    }
+    fetcher.wakeup();
   }
 
   @Override
   public long recordsLost() {
-    state.lock.lock();
-    try {
-      return state.recordsLost;
-    } finally {
-      state.lock.unlock();
-    }
+    return fetcher.recordsLost();
   }
 
   @Override
   public String health() {
-    StringBuilder text = new StringBuilder();
-    state.lock.lock();
-    try {
-      if (state.cursors.isEmpty()) {
-        return "nothing is assigned";
-      }
-      long now = Ticks.now();
-      for (Cursor cursor : state.cursors.values()) {
-        if (text.length() > 0) {
-          text.append('\n');
-        }
-        text.append(HealthText.of(cursor, now));
-      }
-    } finally {
-      state.lock.unlock();
-    }
-    return text.toString();
-  }
-
-  private void locked(Runnable action) {
-    state.lock.lock();
-    try {
-      checkOpen();
-      action.run();
-    } finally {
-      state.lock.unlock();
-    }
-  }
-
-  private void checkOpen() {
-    if (state.isClosed()) {
-      throw new ClientClosedException("the reader is closed", Outcome.NOT_DONE);
-    }
-  }
-
-  private static MillraceException interrupted(String what) {
-    Thread.currentThread().interrupt();
-    return new MillraceException(ErrorCode.INTERRUPTED, "interrupted while " + what);
+    List<String> lines = handles.values().stream().map(Fetcher.Handle::health).toList();
+    return lines.isEmpty() ? "no partitions are assigned" : String.join("\n", lines);
   }
 
   @Override
   public void close() {
-    fetches.close();
+    fetcher.close();
     onClose.accept(this);
+  }
+
+  private Fetcher.Handle handle(TopicPartition partition) {
+    checkOpen();
+    Fetcher.Handle handle = handles.get(partition);
+    if (handle == null) {
+      throw new IllegalArgumentException(
+          partition + " is not assigned; the assignment is " + handles.keySet());
+    }
+    return handle;
+  }
+
+  private long timeoutMillis() {
+    return context.config().requestTimeoutMillis();
+  }
+
+  private void checkOpen() {
+    if (fetcher.isClosed() || context.errors().hasFailed()) {
+      throw context.closedError("reader");
+    }
+  }
+
+  private static MillraceException interrupted(String awaited) {
+    Thread.currentThread().interrupt();
+    return new MillraceException(ErrorCode.INTERRUPTED, "interrupted while waiting for " + awaited);
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -100,13 +101,10 @@ public final class GroupSession {
     this.config = config;
     this.topics = new SubscribedTopics(config);
     ReaderConfig fetchConfig =
-        new ReaderConfig()
-            .withPrefetchRecords(config.prefetch().records())
-            .withPrefetchBytes(config.prefetch().bytes())
-            .withOnLost(config.dataLossPolicy());
+        ReaderConfig.builder().prefetch(config.prefetch()).dataLossPolicy(config.dataLossPolicy()).build();
     this.fetcher =
         new Fetcher(
-            context, fetchConfig, config.prefetch().perPartition(), config.group(), memberId);
+            context, fetchConfig,  config.group(), memberId);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
     this.coordinator = new CoordinatorClient(this);

@@ -2,84 +2,71 @@ package io.millrace.client.internal.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.internal.util.Ticks;
-import io.millrace.common.TopicPartition;
-import java.nio.ByteBuffer;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** What partitions on hold leave to the others. */
+/** Paused partitions may keep half of the 1,000-byte buffer. */
 class FetchStateTest {
 
-  private static final int BATCH_BYTES = 100;
-  private static final int BATCH_RECORDS = 10;
+  private final FetchFixture fixture = new FetchFixture(Prefetch.of(100).withBytes(1000), 3, 1);
 
-  private final FetchState state = new FetchState();
-
-  private Cursor cursor(int partition, int batches) {
-    Cursor cursor = new Cursor(new TopicPartition("t", partition));
-    cursor.seek(0);
+  private Cursor buffered(int partition, int batches, int batchBytes) {
+    Cursor cursor = fixture.cursor(partition);
     for (int i = 0; i < batches; i++) {
-      long base = (long) i * BATCH_RECORDS;
-      cursor.add(new Cursor.Batch(ByteBuffer.allocate(BATCH_BYTES), base, base + BATCH_RECORDS));
+      cursor.add(FetchFixture.batch(10L * i, 10, batchBytes));
     }
-    cursor.deliverUpTo = cursor.fetchOffset;
-    state.cursors.put(cursor.partition, cursor);
     return cursor;
   }
 
-  private Cursor onHold(int partition, int batches) {
-    Cursor cursor = cursor(partition, batches);
+  private Cursor paused(int partition, int batches, int batchBytes) {
+    Cursor cursor = buffered(partition, batches, batchBytes);
     cursor.position = 3;
-    cursor.pause(Ticks.NEVER);
-    cursor.fetch = new InFlightFetch(null, 1, null, null, false, 1, 1, null, 0);
+    cursor.pausedUntilNanos = Ticks.NEVER;
+    cursor.fetch = new InFlightFetch(1, List.of(cursor), null, 0, 0);
     return cursor;
   }
 
-  private void bound(long bytes) {
-    state.trimPausedBuffers(bytes, Ticks.now());
+  private void trim() {
+    fixture.state.trimPausedBuffers(Ticks.now());
   }
 
   @Test
-  void withinTheBoundNothingIsDropped() {
-    Cursor held = onHold(0, 5);
-    cursor(1, 50);
-    bound(5 * BATCH_BYTES);
-    assertThat(held.bufferedBytes).isEqualTo(5 * BATCH_BYTES);
-    assertThat(held.fetch).isNotNull();
+  void keepsEverythingWithinLimit() {
+    Cursor paused = paused(0, 5, 100);
+    buffered(1, 50, 100);
+    trim();
+    assertThat(paused.bufferedBytes).isEqualTo(500);
+    assertThat(paused.fetch).isNotNull();
   }
 
   @Test
-  void beyondTheBoundEachKeepsItsOldestBatchesAndFetchesBehindThem() {
-    Cursor large = onHold(0, 8);
-    Cursor small = onHold(1, 1);
-    Cursor other = cursor(2, 8);
-    bound(5 * BATCH_BYTES);
-    assertThat(large.bufferedBytes).isEqualTo(2 * BATCH_BYTES);
-    assertThat(large.batches).extracting(Cursor.Batch::baseOffset).containsExactly(0L, 10L);
+  void keepsOldestBatchesAboveLimit() {
+    Cursor large = paused(0, 8, 100);
+    Cursor small = paused(1, 1, 100);
+    Cursor active = buffered(2, 8, 100);
+    trim();
+    assertThat(large.batches).extracting(batch -> batch.baseOffset).containsExactly(0L, 10L);
     assertThat(large.fetchOffset).isEqualTo(20);
     assertThat(large.fetch).isNull();
     assertThat(small.fetchOffset).isEqualTo(10);
     assertThat(small.fetch).isNotNull();
-    assertThat(other.fetchOffset).isEqualTo(80);
+    assertThat(active.fetchOffset).isEqualTo(80);
   }
 
   @Test
-  void whereNoBatchFitsAllIsFetchedAgainFromWhatWasHandedOver() {
-    Cursor held = onHold(0, 2);
-    bound(BATCH_BYTES / 2);
-    assertThat(held.batches).isEmpty();
-    assertThat(held.bufferedBytes).isZero();
-    assertThat(held.fetchOffset).isEqualTo(3);
+  void refetchesFromPositionWhenNoBatchFits() {
+    Cursor paused = paused(0, 2, 600);
+    trim();
+    assertThat(paused.bufferedBytes).isZero();
+    assertThat(paused.fetchOffset).isEqualTo(3);
   }
 
   @Test
-  void aBatchThatIsBeingHandedOverStays() {
-    Cursor held = onHold(0, 2);
-    state.collecting = held;
-    bound(0);
-    assertThat(held.batches).hasSize(2);
-    state.collecting = null;
-    bound(0);
-    assertThat(held.batches).isEmpty();
+  void keepsBatchThatIsBeingDelivered() {
+    fixture.state.collecting = paused(0, 2, 600);
+    trim();
+    assertThat(fixture.cursor(0).batches).hasSize(2);
   }
 }

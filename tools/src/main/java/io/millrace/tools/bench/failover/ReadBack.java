@@ -50,7 +50,8 @@ final class ReadBack {
     long end = end();
     long next = from;
     long deadlineNanos = System.nanoTime() + limit.toNanos();
-    try (Reader reader = client.reader(new ReaderConfig().withPrefetchRecords(PREFETCH_RECORDS))) {
+    try (Reader<byte[], byte[]> reader =
+        client.reader(ReaderConfig.builder().prefetch(PREFETCH_RECORDS).build())) {
       reader.assign(List.of(partition));
       reader.seek(partition, from);
       while (next < end) {
@@ -67,7 +68,7 @@ final class ReadBack {
         }
         List<ConsumerRecord<byte[], byte[]>> polled = List.of();
         try {
-          polled = reader.poll(POLL_MILLIS);
+          polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
         } catch (MillraceException e) {
           if (!e.retriable()) {
             // Nothing is deleted here, so what needs a decision of the reader is a loss.

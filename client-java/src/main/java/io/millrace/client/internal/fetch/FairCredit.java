@@ -1,0 +1,87 @@
+package io.millrace.client.internal.fetch;
+
+import java.util.Arrays;
+import java.util.Collection;
+
+/**
+ * Divides the prefetch limit among partitions. A delivered record uses one credit until it is
+ * acknowledged. Three rules limit delivery:
+ *
+ * <ol>
+ *   <li><b>Total.</b> Unacknowledged records never exceed the prefetch limit.
+ *   <li><b>Share.</b> No partition gets more than its max-min fair share (Bertsekas and Gallager,
+ *       <i>Data Networks</i>, section 6.5.2). Partitions that need less than an equal part get what
+ *       they need, and the others split the rest.
+ *   <li><b>Reserve.</b> Delivered records cannot be recalled, so an eighth of the limit is divided
+ *       into a minimum for each partition. An idle partition can therefore start even if a stuck
+ *       one has taken all it could.
+ * </ol>
+ *
+ * <p>Example with a limit of 1,000 and four partitions, each with a minimum of 31. While only A has
+ * a backlog, it may take 1,000 - 3 * 31 = 907. Then B gets a backlog and C gets 100 records. The
+ * share becomes (1,000 - 100) / 2 = 450. B and C start at once with 31 each, and they receive all
+ * the credit that A releases until A is below 450.
+ *
+ * <p>An instance is a snapshot, created and used under the fetcher's lock.
+ */
+final class FairCredit {
+
+  private static final int RESERVE_DIVISOR = 8;
+
+  /** Keeps the minimum from rounding down to zero when very many partitions are assigned. */
+  private static final int MAX_RESERVE_SLOTS = 64;
+
+  private final long share;
+  private final long minimum;
+  private final long free;
+  private final long reserve;
+
+  FairCredit(FetchState state, long now) {
+    int limit = state.prefetch.records();
+    Collection<Cursor> cursors = state.cursors.values();
+    long[] demands = cursors.stream().mapToLong(c -> c.demand(now)).filter(d -> d > 0).toArray();
+    int cap = state.prefetch.perPartition() == 0 ? limit : state.prefetch.perPartition();
+    share = Math.min(cap, maxMinShare(limit, demands));
+    free = limit - state.unacknowledged();
+
+    int partitions = Math.max(1, Math.max(cursors.size(), state.expectedPartitions));
+    minimum = limit / RESERVE_DIVISOR / Math.min(partitions, MAX_RESERVE_SLOTS);
+    long unused = partitions * minimum;
+    for (Cursor cursor : cursors) {
+      unused -= Math.min(minimum, cursor.unacknowledged);
+    }
+    reserve = Math.min(unused, limit / RESERVE_DIVISOR);
+  }
+
+  /** Satisfies the smallest demands first. Rounds up, so that no credit is left unused. */
+  private static long maxMinShare(long limit, long[] demands) {
+    Arrays.sort(demands);
+    long remaining = limit;
+    for (int i = 0; i < demands.length - 1; i++) {
+      int competing = demands.length - i;
+      long equalPart = (remaining + competing - 1) / competing;
+      if (demands[i] >= equalPart) {
+        return equalPart;
+      }
+      remaining -= demands[i];
+    }
+    return remaining;
+  }
+
+  /** Returns the fair share of one partition, in records. It is at least 1. */
+  long share() {
+    return share;
+  }
+
+  /**
+   * Returns how many more records the partition may deliver.
+   *
+   * @param delivered records delivered from other partitions since this snapshot was taken
+   */
+  int availableTo(Cursor cursor, int delivered) {
+    long total = free - delivered;
+    long ownReserve = Math.max(0, minimum - cursor.unacknowledged);
+    long allowed = Math.min(total, ownReserve + Math.max(0, total - reserve));
+    return (int) Math.max(0, Math.min(allowed, share - cursor.unacknowledged));
+  }
+}
