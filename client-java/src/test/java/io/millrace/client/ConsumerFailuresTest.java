@@ -111,7 +111,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.PRODUCE ? Fault.rejectEach(ErrorCode.NOT_READY) : Fault.NONE);
-    WeakReference<?> closed = closedWithACopyUnderWay();
+    WeakReference<?> closed = closedWithACopyInFlight();
     await()
         .until(
             () -> {
@@ -121,7 +121,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   /** Returns the listener, which is reachable from every part of the consumer. */
-  private WeakReference<?> closedWithACopyUnderWay() {
+  private WeakReference<?> closedWithACopyInFlight() {
     RebalanceListener listener = new RebalanceListener() {};
     Subscription consumer =
         client.subscribe(

@@ -34,7 +34,7 @@ class ConsumerKeysTest extends ConsumerFixture {
     Map<String, AtomicInteger> inside = new ConcurrentHashMap<>();
     AtomicBoolean twoAtOnce = new AtomicBoolean();
     AtomicInteger parallel = new AtomicInteger();
-    AtomicInteger mostParallel = new AtomicInteger();
+    AtomicInteger maxParallel = new AtomicInteger();
     client.subscribe(
         config("one").workers(16).build(),
         record -> {
@@ -43,7 +43,7 @@ class ConsumerKeysTest extends ConsumerFixture {
           if (here.incrementAndGet() > 1) {
             twoAtOnce.set(true);
           }
-          mostParallel.accumulateAndGet(parallel.incrementAndGet(), Math::max);
+          maxParallel.accumulateAndGet(parallel.incrementAndGet(), Math::max);
           java.util.concurrent.locks.LockSupport.parkNanos(500_000);
           parallel.decrementAndGet();
           see(record);
@@ -51,7 +51,7 @@ class ConsumerKeysTest extends ConsumerFixture {
         });
     await().until(() -> seen.size() == 400);
     assertThat(twoAtOnce).isFalse();
-    assertThat(mostParallel.get()).isGreaterThan(8);
+    assertThat(maxParallel.get()).isGreaterThan(8);
     for (char key = 'a'; key < 'a' + 20; key++) {
       String prefix = key + "-";
       assertThat(seen.stream().filter(v -> v.startsWith(prefix)).toList())

@@ -57,18 +57,18 @@ class ConsumerMembershipTest extends ConsumerFixture {
   void retriesTheLeaveRequest() {
     Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> cluster.members("g").size() == 1);
-    AtomicInteger refused = new AtomicInteger();
+    AtomicInteger rejected = new AtomicInteger();
     cluster.script(
         (broker, kind, request) ->
             request instanceof GroupHeartbeatRequest heartbeat
                     && heartbeat.getKind() == HeartbeatKind.HEARTBEAT_LEAVE
-                    && refused.incrementAndGet() <= 2
+                    && rejected.incrementAndGet() <= 2
                 ? Fault.reject(ErrorCode.NOT_LEADER)
                 : Fault.NONE);
 
     consumer.close();
 
-    assertThat(refused).hasValue(3);
+    assertThat(rejected).hasValue(3);
     assertThat(cluster.members("g")).isEmpty();
   }
 

@@ -96,19 +96,22 @@ class ConsumerPoisonTest extends ConsumerFixture {
             : new RetryableFailureException("poison");
     long healthy =
         millis(ConsumerConfig.builder("healthy", "one").workers(WORKERS).build(), null, null);
-    Subscription[] made = new Subscription[1];
+    Subscription[] created = new Subscription[1];
     long poisoned =
-        millis(config("one").workers(WORKERS).failurePolicy(policy(policy)).build(), failure, made);
+        millis(
+            config("one").workers(WORKERS).failurePolicy(policy(policy)).build(), failure, created);
     System.out.printf(
         "%s: %d records of other keys in %d ms, longest gap %d ms, without poison in %d ms%n",
         policy, OTHERS, poisoned, longestGapMillis, healthy);
     assertThat(poisoned).isLessThan(2 * healthy + 300);
-    assertThat(made[0].stats().maxUnacknowledged()).isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
-    became(policy, made[0], poison);
+    assertThat(created[0].stats().maxUnacknowledged())
+        .isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
+    assertOutcome(policy, created[0], poison);
   }
 
   /** Returns the time taken to process the records of the other keys. */
-  private long millis(ConsumerConfig config, RuntimeException failureOrNull, Subscription[] made) {
+  private long millis(
+      ConsumerConfig config, RuntimeException failureOrNull, Subscription[] created) {
     CountDownLatch others = new CountDownLatch(OTHERS);
     AtomicLong first = new AtomicLong();
     AtomicLong before = new AtomicLong(Long.MAX_VALUE);
@@ -135,15 +138,15 @@ class ConsumerPoisonTest extends ConsumerFixture {
         .until(() -> others.getCount() == 0);
     long took = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - first.get());
     longestGapMillis = TimeUnit.NANOSECONDS.toMillis(longestGap.get());
-    if (made == null) {
+    if (created == null) {
       consumer.close();
     } else {
-      made[0] = consumer;
+      created[0] = consumer;
     }
     return took;
   }
 
-  private void became(Policy policy, Subscription consumer, int poison) {
+  private void assertOutcome(Policy policy, Subscription consumer, int poison) {
     switch (policy) {
       case IN_PLACE, CIRCUIT_BREAKER -> {
         // The key's first record is retried indefinitely while its later records wait.

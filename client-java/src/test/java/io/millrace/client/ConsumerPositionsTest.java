@@ -356,10 +356,10 @@ class ConsumerPositionsTest extends ConsumerFixture {
     Subscription consumer =
         client.subscribe(config("one").start(OffsetSpec.latest()).build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);
-    AtomicBoolean refused = new AtomicBoolean();
+    AtomicBoolean rejected = new AtomicBoolean();
     cluster.script(
         (broker, kind, request) ->
-            kind == ApiKind.CLAIM && refused.compareAndSet(false, true)
+            kind == ApiKind.CLAIM && rejected.compareAndSet(false, true)
                 ? Fault.rejectEach(ErrorCode.REJECTED)
                 : Fault.NONE);
     cluster.addPartitions("one", 1);
@@ -370,7 +370,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
       }
     }
     await().until(() -> seen.size() == 3);
-    assertThat(refused).isTrue();
+    assertThat(rejected).isTrue();
     assertThat(seen).isEqualTo(numbers(0, 3));
   }
 }

@@ -225,18 +225,18 @@ class ConsumerTest extends ConsumerFixture {
       produce("twelve", p, p * 100, 10);
     }
     AtomicInteger inside = new AtomicInteger();
-    AtomicInteger most = new AtomicInteger();
+    AtomicInteger peak = new AtomicInteger();
     Subscription consumer =
         client.subscribe(
             config("twelve").prefetch(1).workers(4).build(),
             record -> {
-              most.accumulateAndGet(inside.incrementAndGet(), Math::max);
+              peak.accumulateAndGet(inside.incrementAndGet(), Math::max);
               Thread.yield();
               inside.decrementAndGet();
               see(record);
             });
     await().until(() -> seen.size() == 120);
-    assertThat(most.get()).isEqualTo(1);
+    assertThat(peak.get()).isEqualTo(1);
     assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
     assertThat(new HashSet<>(seen)).hasSize(120);
   }
@@ -292,12 +292,12 @@ class ConsumerTest extends ConsumerFixture {
     produce("t", 1, 100, 50);
     CountDownLatch first = new CountDownLatch(1);
     Map<Integer, AtomicInteger> inside = new ConcurrentHashMap<>();
-    AtomicInteger most = new AtomicInteger();
+    AtomicInteger peak = new AtomicInteger();
     client.subscribe(
         config("t").workers(20).prefetch(Prefetch.of(100).withPerPartition(3)).build(),
         record -> {
           AtomicInteger here = inside.computeIfAbsent(record.partition(), p -> new AtomicInteger());
-          most.accumulateAndGet(here.incrementAndGet(), Math::max);
+          peak.accumulateAndGet(here.incrementAndGet(), Math::max);
           if (record.partition() == 0) {
             first.await();
           }
@@ -313,7 +313,7 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(20);
     first.countDown();
     await().until(() -> seen.size() == 100);
-    assertThat(most.get()).isLessThanOrEqualTo(3);
+    assertThat(peak.get()).isLessThanOrEqualTo(3);
   }
 
   /** Each attempt appends a new log entry, so a slow log needs growing attempt timeouts. */
@@ -395,7 +395,7 @@ class ConsumerTest extends ConsumerFixture {
             "auto.offset.reset",
             "latest",
             "ack.mode",
-            "at-most-once",
+            "at-peak-once",
             "session.timeout.ms",
             2_000,
             "max.poll.records",

@@ -125,19 +125,19 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
       }
     }
     AtomicInteger inside = new AtomicInteger();
-    AtomicInteger most = new AtomicInteger();
+    AtomicInteger peak = new AtomicInteger();
     Subscription consumer =
         client.subscribe(
             config().prefetch(1).workers(4).build(),
             record -> {
-              most.accumulateAndGet(inside.incrementAndGet(), Math::max);
+              peak.accumulateAndGet(inside.incrementAndGet(), Math::max);
               Thread.yield();
               inside.decrementAndGet();
               see(record);
             });
     await().atMost(LONG).until(() -> seen.size() == 120);
     assertThat(seen).doesNotHaveDuplicates();
-    assertThat(most.get()).isEqualTo(1);
+    assertThat(peak.get()).isEqualTo(1);
     assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
   }
 

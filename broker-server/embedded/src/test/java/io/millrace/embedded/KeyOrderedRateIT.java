@@ -42,13 +42,13 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
   private static final int KEYS = 10_000;
   private static final int WORKERS = 64;
   private static final long WORK_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
-  private static final double MOST_PER_SECOND =
+  private static final double MAX_PER_SECOND =
       WORKERS * (double) TimeUnit.SECONDS.toNanos(1) / WORK_NANOS;
 
   /** Excludes the warm-up and the tail, when workers run out of records. */
-  private static final int MARGIN = Math.max(PREFETCH, (int) (MOST_PER_SECOND / 2));
+  private static final int MARGIN = Math.max(PREFETCH, (int) (MAX_PER_SECOND / 2));
 
-  private static final int MEASURED = (int) (SECONDS * MOST_PER_SECOND);
+  private static final int MEASURED = (int) (SECONDS * MAX_PER_SECOND);
 
   private final Map<String, Integer> last = new ConcurrentHashMap<>();
   private final AtomicBoolean outOfOrder = new AtomicBoolean();
@@ -81,8 +81,8 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
             + " commits%n",
         rate,
         PREFETCH,
-        rate / MOST_PER_SECOND,
-        MOST_PER_SECOND,
+        rate / MAX_PER_SECOND,
+        MAX_PER_SECOND,
         rate / bare,
         WORKERS,
         bare,
@@ -91,7 +91,7 @@ class KeyOrderedRateIT extends ConsumerGroupFixture {
     assertThat(outOfOrder).isFalse();
     assertThat(stats.maxUnacknowledged()).isLessThanOrEqualTo(PREFETCH);
     if (SECONDS >= MEASUREMENT_SECONDS) {
-      assertThat(rate / MOST_PER_SECOND).isGreaterThanOrEqualTo(0.9);
+      assertThat(rate / MAX_PER_SECOND).isGreaterThanOrEqualTo(0.9);
     } else {
       assertThat(rate / bare).isGreaterThan(0.3);
     }

@@ -114,7 +114,7 @@ public final class ConsumerConfig {
         .millis("handler.timeout.ms", builder::handlerTimeout)
         .integer("failure.max.attempts", policy::maxAttempts)
         .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
-    return builder.failurePolicy(policy.build());
+    return builder.prefetch(Prefetch.from(source)).failurePolicy(policy.build());
   }
 
   /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */

@@ -54,9 +54,9 @@ public final class GroupCommand {
     };
   }
 
-  static void failIfIncomplete(List<String> unanswered) {
-    if (!unanswered.isEmpty()) {
-      throw new CommandException("incomplete: " + String.join("; ", unanswered));
+  static void failIfIncomplete(List<String> errors) {
+    if (!errors.isEmpty()) {
+      throw new CommandException("incomplete: " + String.join("; ", errors));
     }
   }
 

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -101,10 +100,11 @@ public final class GroupSession {
     this.config = config;
     this.topics = new SubscribedTopics(config);
     ReaderConfig fetchConfig =
-        ReaderConfig.builder().prefetch(config.prefetch()).dataLossPolicy(config.dataLossPolicy()).build();
-    this.fetcher =
-        new Fetcher(
-            context, fetchConfig,  config.group(), memberId);
+        ReaderConfig.builder()
+            .prefetch(config.prefetch())
+            .dataLossPolicy(config.dataLossPolicy())
+            .build();
+    this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
     this.coordinator = new CoordinatorClient(this);
@@ -174,6 +174,7 @@ public final class GroupSession {
     }
     partitions.put(partition.name, partition);
 
+    fetcher.expectPartitions(membership.held());
     claims.start(partition);
     if (closing) {
       beginRelease(partition);
@@ -295,6 +296,7 @@ public final class GroupSession {
   private void returnToCoordinator(AssignedPartition partition) {
     Assigned assignment = partition.assignment;
     membership.released(assignment.id(), assignment.claimEpoch()).forEach(this::claim);
+    fetcher.expectPartitions(membership.held());
 
     heartbeatNow();
   }

@@ -190,8 +190,4 @@ final class Membership {
   int pending() {
     return pending;
   }
-
-  long epoch() {
-    return epoch;
-  }
 }

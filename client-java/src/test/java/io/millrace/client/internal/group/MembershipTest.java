@@ -25,7 +25,7 @@ class MembershipTest {
     return new Assigned(id, "t", epoch, false);
   }
 
-  private Changes answer(long epoch, Assigned... assigned) {
+  private Changes respond(long epoch, Assigned... assigned) {
     return member.onResponse(member.next().number(), epoch, revisions++, List.of(assigned), 0);
   }
 
@@ -48,13 +48,13 @@ class MembershipTest {
 
   @Test
   void revokedPartitionIsHeldUntilReleased() {
-    answer(8, assigned(P0, 8), assigned(P1, 8));
-    Changes changes = answer(9, assigned(P1, 8));
+    respond(8, assigned(P0, 8), assigned(P1, 8));
+    Changes changes = respond(9, assigned(P1, 8));
     assertThat(changes.release()).containsExactly(P0);
     assertThat(changes.claim()).isEmpty();
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 8L, P1, 8L));
     // A repeated revocation changes nothing.
-    assertThat(answer(9, assigned(P1, 8)).release()).isEmpty();
+    assertThat(respond(9, assigned(P1, 8)).release()).isEmpty();
 
     assertThat(member.released(P0, 8)).isEmpty();
     assertThat(member.next().held()).isEqualTo(Map.of(P1, 8L));
@@ -62,9 +62,9 @@ class MembershipTest {
 
   @Test
   void newEpochIsClaimedAfterTheOldOneIsReleased() {
-    answer(8, assigned(P0, 8));
-    assertThat(answer(9).release()).containsExactly(P0);
-    Changes again = answer(12, assigned(P0, 12));
+    respond(8, assigned(P0, 8));
+    assertThat(respond(9).release()).containsExactly(P0);
+    Changes again = respond(12, assigned(P0, 12));
     assertThat(again.claim()).isEmpty();
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 8L));
 
@@ -77,16 +77,16 @@ class MembershipTest {
 
   @Test
   void reassignedEpochIsClaimedAgainAfterRelease() {
-    answer(8, assigned(P0, 8));
-    assertThat(answer(8).release()).containsExactly(P0);
-    assertThat(answer(8, assigned(P0, 8)).claim()).isEmpty();
+    respond(8, assigned(P0, 8));
+    assertThat(respond(8).release()).containsExactly(P0);
+    assertThat(respond(8, assigned(P0, 8)).claim()).isEmpty();
     assertThat(member.released(P0, 8)).containsExactly(assigned(P0, 8));
     assertThat(member.next().held()).isEqualTo(Map.of(P0, 8L));
   }
 
   @Test
   void voluntarilyReleasedPartitionIsNotClaimedAgain() {
-    answer(8, assigned(P0, 8));
+    respond(8, assigned(P0, 8));
     assertThat(member.released(P0, 8)).isEmpty();
     assertThat(member.next().held()).isEmpty();
   }
@@ -113,23 +113,23 @@ class MembershipTest {
 
   @Test
   void reportsARejectedClaimUntilANewEpochArrives() {
-    answer(8, assigned(P0, 8));
+    respond(8, assigned(P0, 8));
     assertThat(member.rejected(P0, 8, 20)).isEmpty();
     Heartbeat report = member.next();
     assertThat(report.rejected()).containsExactly(new Rejected(P0, 20));
     assertThat(report.held()).isEmpty();
     // The rejected epoch is not claimed again.
-    assertThat(answer(9, assigned(P0, 8)).claim()).isEmpty();
+    assertThat(respond(9, assigned(P0, 8)).claim()).isEmpty();
     assertThat(member.next().rejected()).hasSize(1);
 
-    assertThat(answer(21, assigned(P0, 21)).claim()).containsExactly(assigned(P0, 21));
+    assertThat(respond(21, assigned(P0, 21)).claim()).containsExactly(assigned(P0, 21));
     assertThat(member.next().rejected()).isEmpty();
   }
 
   @Test
   void doesNotReportARejectedClaimAfterRevocation() {
-    answer(8, assigned(P0, 8));
-    answer(9);
+    respond(8, assigned(P0, 8));
+    respond(9);
     member.rejected(P0, 8, 9);
     Heartbeat next = member.next();
     assertThat(next.rejected()).isEmpty();
@@ -138,7 +138,7 @@ class MembershipTest {
 
   @Test
   void removedMemberLosesAllPartitionsAndRejoins() {
-    answer(8, assigned(P0, 8));
+    respond(8, assigned(P0, 8));
     long asked = member.next().number();
     assertThat(member.removed().lost()).containsExactly(P0);
     assertThat(member.onResponse(asked, 9, 77, List.of(assigned(P0, 8)), 0))
