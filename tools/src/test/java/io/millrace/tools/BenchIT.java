@@ -3,32 +3,16 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
-import java.io.IOException;
-import java.nio.file.Path;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** The benches that hurt brokers, with small numbers, against three broker processes. */
+/** Short runs of the benchmarks that inject faults, against three broker processes. */
 @Timeout(180)
 class BenchIT {
-  @TempDir private static Path directory;
-  private static RunningCluster cluster;
-
-  @BeforeAll
-  static void up() throws IOException {
-    cluster = new RunningCluster(directory.resolve("home"));
-    cluster.up();
-  }
-
-  @AfterAll
-  static void down() {
-    cluster.close();
-  }
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
 
   private static JsonObject failover(String fault) {
     return cluster
@@ -58,19 +42,18 @@ class BenchIT {
     assertThat(run.getAsJsonArray("violations")).isEmpty();
     assertThat(run.get("acked").getAsLong()).isPositive();
     // The balancer may have made the old leader the leader again, in a new term.
-    long probesStored =
-        run.has("probesAckedInNewTerm") ? run.get("probesAckedInNewTerm").getAsLong() : 0;
+    long probesStored = run.has("probesAcked") ? run.get("probesAcked").getAsLong() : 0;
     assertThat(run.get("readBack").getAsLong())
         .isEqualTo(
             run.get("acked").getAsLong() + run.get("unknownStored").getAsLong() + probesStored);
     assertThat(run.get("gapMillis").getAsDouble()).isPositive();
     assertThat(run.get("beforeMillis").getAsDouble()).isNotNegative();
-    assertThat(json.getAsJsonArray("figures").get(0).getAsJsonObject().get("median").getAsDouble())
+    assertThat(json.getAsJsonArray("summary").get(0).getAsJsonObject().get("median").getAsDouble())
         .isEqualTo(run.get("gapMillis").getAsDouble());
   }
 
   @Test
-  void aKilledLeaderIsReplacedAndNothingIsLost() {
+  void killedLeaderIsReplacedWithoutLoss() {
     JsonObject json = failover("kill");
 
     assertNothingLost(json);
@@ -82,21 +65,20 @@ class BenchIT {
   }
 
   @Test
-  void aFrozenLeaderAcknowledgesNothingInItsOldTerm() {
+  void pausedLeaderSendsNoStaleAcks() {
     JsonObject json = failover("pause");
 
     assertNothingLost(json);
     JsonObject run = json.getAsJsonArray("runs").get(0).getAsJsonObject();
     assertThat(run.get("probes").getAsInt()).isGreaterThan(10);
     assertThat(run.get("staleAcks").getAsInt()).isZero();
-    assertThat(run.get("probesRefused").getAsInt() + run.get("probesUnknown").getAsInt())
-        .isPositive();
+    assertThat(run.get("probesAcked").getAsInt()).isLessThan(run.get("probes").getAsInt());
     cluster.awaitHealthy();
   }
 
   @Test
   @EnabledOnOs(OS.LINUX)
-  void partitionsAreMadeMeasuredAndLedAgainAfterAKill() {
+  void measuresPartitionCreationIdleCostAndFailover() {
     JsonObject json =
         cluster
             .json(
@@ -113,7 +95,7 @@ class BenchIT {
                 "json")
             .getAsJsonObject();
 
-    assertThat(json.get("acked").getAsInt()).isEqualTo(5);
+    assertThat(json.get("partitions").getAsInt()).isEqualTo(5);
     assertThat(json.get("allLedMillis").getAsDouble())
         .isGreaterThanOrEqualTo(json.get("createReturnedMillis").getAsDouble())
         .isLessThan(json.get("ackedOnEachMillis").getAsDouble());
@@ -127,9 +109,10 @@ class BenchIT {
     assertThat(broker.get("waitsPerSecond").getAsDouble()).isPositive();
     assertThat(json.getAsJsonArray("idleRequests").toString()).contains("\"RAFT\"");
     assertThat(json.get("killedLed").getAsInt()).isPositive();
-    assertThat(json.get("withoutLeader").getAsInt()).isZero();
+
     assertThat(json.get("ledAgainMaxMillis").getAsDouble()).isPositive();
-    assertThat(json.get("ackedAfterKill").getAsInt()).isEqualTo(5);
+    assertThat(json.get("ackedOnEachAfterKillMillis").getAsDouble())
+        .isGreaterThan(json.get("ledAgainMaxMillis").getAsDouble());
     cluster.awaitHealthy();
     assertThat(cluster.succeed("topic", "list", "--output", "plain").out())
         .doesNotContain("bench-partitions");

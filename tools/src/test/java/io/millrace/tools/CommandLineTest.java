@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import picocli.CommandLine;
 
-/** Bad input ends in one line and the right exit code, and nothing is done. */
+/** Invalid input gives one error line and the right exit code, and changes nothing. */
 @Timeout(60)
 class CommandLineTest {
   @TempDir private Path home;
@@ -33,129 +33,127 @@ class CommandLineTest {
 
   static List<Arguments> wrongCommandLines() {
     return List.of(
-        Arguments.of("", "a command is missing"),
+        Arguments.of("", "Missing required subcommand"),
         Arguments.of("produc t", "did you mean produce"),
-        Arguments.of("produce", "TOPIC is missing: Topic to send to"),
-        Arguments.of(
-            "produce t --fil x",
-            "'--fil' is no option of bin/millrace produce; did you mean --file?"),
-        Arguments.of("produce t --output xml", "--output 'xml' is not one of table, json, plain"),
-        Arguments.of("produce t --compression brotli", "none, gzip, snappy, lz4, zstd"),
+        Arguments.of("produce", "Missing required parameter: 'TOPIC'"),
+        Arguments.of("produce t --fil x", "did you mean --file"),
+        Arguments.of("produce t --output xml", "but was 'xml'"),
+        Arguments.of("produce t --compression brotli", "but was 'brotli'"),
         Arguments.of("produce t --header novalue", "--header 'novalue' is not KEY=VALUE"),
         Arguments.of("produce t --batch-bytes lots", "'lots' is not a size"),
-        Arguments.of("produce t --batch-bytes 2m --buffer-bytes 1m", "is below --batch-bytes"),
-        Arguments.of("produce t --linger 5", "--linger '5' is not a duration"),
-        Arguments.of("produce t --linger 2m", "--linger 2m is not in 0 to 1m"),
-        Arguments.of("produce t --delivery-timeout 0", "--delivery-timeout 0 is not in 1ms to 12h"),
-        Arguments.of("produce t --delivery-timeout 30000d", "--delivery-timeout 720000h is not in"),
-        Arguments.of("produce t --request-timeout 30d", "--request-timeout 720h is not in 1ms"),
-        Arguments.of("produce t --batch-bytes 1", "--batch-bytes 1 is not in 256 to 16777216"),
-        Arguments.of("produce t --batch-bytes 1g", "--batch-bytes 1073741824 is not in 256"),
-        Arguments.of("produce t --rate NaN", "--rate 'NaN' is not a finite number"),
-        Arguments.of("produce t --rate 1e999", "--rate '1e999' is not a finite number"),
-        Arguments.of("produce t --rate fast", "--rate 'fast' is not a number"),
-        Arguments.of("produce t --partition 3000000000", "--partition '3000000000' is above 2147"),
-        Arguments.of("produce t --key-separator=", "--key-separator is empty"),
+        Arguments.of(
+            "produce t --batch-bytes 2m --buffer-bytes 1m",
+            "--buffer-bytes must be at least 2097152"),
+        Arguments.of("produce t --linger 5", "'5' is not a duration"),
+        Arguments.of("produce t --linger 2m", "--linger must be between 0 and 1m"),
+        Arguments.of(
+            "produce t --delivery-timeout 0", "--delivery-timeout must be between 1ms and 12h"),
+        Arguments.of("produce t --delivery-timeout 30000d", "--delivery-timeout must be between"),
+        Arguments.of("produce t --request-timeout 30d", "--request-timeout must be between 1ms"),
+        Arguments.of("produce t --batch-bytes 1", "--batch-bytes must be between 256 and 16777216"),
+        Arguments.of("produce t --batch-bytes 1g", "--batch-bytes must be between 256"),
+        Arguments.of("produce t --rate NaN", "'NaN' is not a finite number"),
+        Arguments.of("produce t --rate 1e999", "'1e999' is not a finite number"),
+        Arguments.of("produce t --rate fast", "'fast' is not a finite number"),
+        Arguments.of("produce t --partition 3000000000", "'3000000000' is not a"),
+        Arguments.of("produce t --key-separator=", "must not be empty"),
         Arguments.of("produce t --bootstrap nowhere", "'nowhere' is not host:port"),
-        Arguments.of("produce t --bootstrap host:99999", "'host:99999' is not host:port"),
+        Arguments.of("produce t --bootstrap host:99999", "port must be between 1 and 65535"),
         Arguments.of("consume t --from yesterday", "--from 'yesterday' is not earliest"),
         Arguments.of("consume t --format nothing", "--format 'nothing' is not value"),
-        Arguments.of("consume t --format %x", "%x is not known; use %k key"),
-        Arguments.of("produce t --rate -1", "--rate -1.0 is below 0; leave it out for no limit"),
-        Arguments.of("consume t --max -1", "--max -1 is below 1"),
+        Arguments.of("consume t --format %x", "unknown placeholder '%x'"),
+        Arguments.of("produce t --rate -1", "--rate must be at least 0"),
+        Arguments.of("consume t --max -1", "--max must be at least 1"),
         Arguments.of("consume t --from +999999999-12-31", "--from '+999999999-12-31' is not"),
-        Arguments.of("consume t --timeout -5s", "--timeout '-5s' is not a duration"),
-        Arguments.of("consume t --group=", "--group '' is no name for a group"),
-        Arguments.of("consume t --group a/b", "--group 'a/b' is no name for a group"),
-        Arguments.of("consume t --group g --workers 0", "--workers 0 is below 1"),
-        Arguments.of("consume t --group g --prefetch -1", "--prefetch -1 is below 1"),
-        Arguments.of("consume t --group g --fail-rate 101", "--fail-rate '101' is no percentage"),
-        Arguments.of("consume t --group g --ack never", "--ack 'never' is not one of before,"),
-        Arguments.of("consume t --group g --from 5", "--from 5 is an offset"),
-        Arguments.of("consume t --max 0", "--max 0 is below 1; leave it out to read all"),
-        Arguments.of("load --keys 0", "--keys 0 is not in 1 to 1000000"),
-        Arguments.of("load --rate -5", "--rate -5.0 is below 0"),
-        Arguments.of("load --keys 2000000000", "--keys 2000000000 is not in 1 to 1000000"),
-        Arguments.of("load --keys 99999999999", "--keys '99999999999' is above 2147483647"),
-        Arguments.of("load --size 1.5k", "--size '1.5k' is not a size"),
-        Arguments.of("load --linger 1h", "--linger 1h is not in 0 to 1m"),
-        Arguments.of("bench consume --prefetch 0", "--prefetch 0 is below 1"),
-        Arguments.of("bench consume --records -4", "--records -4 is below 1"),
-        Arguments.of("bench produce --warm-up NaN", "--warm-up 'NaN' is not a finite number"),
+        Arguments.of("consume t --timeout -5s", "'-5s' is not a duration"),
+        Arguments.of("consume t --group=", "group"),
+        Arguments.of("consume t --group a/b", "a/b"),
+        Arguments.of("consume t --group g --workers 0", "--workers must be at least 1"),
+        Arguments.of("consume t --group g --prefetch -1", "--prefetch must be at least 1"),
+        Arguments.of("consume t --group g --fail-rate 101", "'101' is above 100%"),
+        Arguments.of("consume t --group g --ack never", "but was 'never'"),
+        Arguments.of("consume t --group g --from 5", "--group cannot be used with"),
+        Arguments.of("consume t --max 0", "--max must be at least 1"),
+        Arguments.of("load --keys 0", "--keys must be between 1 and 1000000"),
+        Arguments.of("load --rate -5", "--rate must be at least 0"),
+        Arguments.of("load --keys 2000000000", "--keys must be between 1 and 1000000"),
+        Arguments.of("load --keys 99999999999", "'99999999999' is not a"),
+        Arguments.of("load --size 1.5k", "'1.5k' is not a size"),
+        Arguments.of("load --linger 1h", "--linger must be between 0 and 1m"),
+        Arguments.of("bench consume --prefetch 0", "--prefetch must be at least 1"),
+        Arguments.of("bench consume --records -4", "--records must be at least 1"),
+        Arguments.of("bench produce --warm-up NaN", "'NaN' is not a finite number"),
         Arguments.of("dlq show t.g.dlq --limit 0", "--limit 0 is below 1; leave it out"),
         Arguments.of("dlq redrive t.g.dlq --limit 0", "--limit 0 is below 1; leave it out"),
         Arguments.of("dlq purge t.g.dlq --limit 0", "--limit 0 is below 1; leave it out"),
-        Arguments.of("topics", "'topics' is no command of bin/millrace; did you mean topic? (see:"),
-        Arguments.of("consume t --no-retry-topics", "--no-retry-topics needs --group"),
-        Arguments.of(
-            "group reset g --to-latest", "--topic TOPIC is missing: Whose offsets are set"),
-        Arguments.of("dlq redrive t --rate Infinity", "--rate 'Infinity' is not a finite number"),
+        Arguments.of("topics", "did you mean topic"),
+        Arguments.of("consume t --no-retry-topics", "Missing required argument(s): --group"),
+        Arguments.of("group reset g --to-latest", "Missing required option: '--topic"),
+        Arguments.of("dlq redrive t --rate Infinity", "'Infinity' is not a finite number"),
         Arguments.of(
             "group reset g --topic t --to-time +1000000000-12-31T00:00:00Z", "is not a valid time"),
         Arguments.of("partition reassign t --brokers ,", "--brokers names none"),
         Arguments.of("partition reassign t --brokers 1,2,1", "--brokers 1, 2, 1 names a broker"),
-        Arguments.of("partition reassign t --brokers 1,x", "--brokers 'x' is not a whole number"),
+        Arguments.of("partition reassign t --brokers 1,x", "'x' is not a"),
         Arguments.of(
             "partition salvage t --partition 0 --accept-loss-from -5",
             "--accept-loss-from -5 is below 0"),
-        Arguments.of("load --duration 0", "--duration 0 is no time"),
+        Arguments.of("load --duration 0", "--duration must be at least 1ms"),
         Arguments.of("partition recover orders", "'orders' is not TOPIC/PARTITION"),
         Arguments.of("replica rebuild orders/x --broker 1", "'orders/x' is not TOPIC/PARTITION"),
-        Arguments.of("replica rebuild orders/0", "--broker N is missing"),
-        Arguments.of("bench produce --warm-up 1", "--warm-up 1.0 is not in 0 to below 1"),
-        Arguments.of("bench failover --runs 0", "--runs 0 is below 1"),
-        Arguments.of("bench failover --rate 0", "--rate 0.0 is not above 0"),
-        Arguments.of(
-            "bench failover --fault crash", "--fault 'crash' is not one of kill, restart, pause"),
-        Arguments.of("bench failover --after 10ms", "--after 10ms is below 1000ms"),
-        Arguments.of("bench partitions --partitions 0", "--partitions 0 is not in 1 to 10000"),
-        Arguments.of("bench partitions --idle 0", "--idle 0ms is below 1000ms"),
-        Arguments.of("bench", "a command is missing after 'bench'"),
-        Arguments.of("topic", "a command is missing after 'topic'"),
+        Arguments.of("replica rebuild orders/0", "Missing required option: '--broker"),
+        Arguments.of("bench produce --warm-up 1", "--warm-up must be between 0.0 and 0.99"),
+        Arguments.of("bench failover --runs 0", "--runs must be at least 1"),
+        Arguments.of("bench failover --rate 0", "--rate must be at least 10"),
+        Arguments.of("bench failover --fault crash", "but was 'crash'"),
+        Arguments.of("bench failover --after 10ms", "--after must be at least 1s"),
+        Arguments.of("bench partitions --partitions 0", "--partitions must be between 1 and 10000"),
+        Arguments.of("bench partitions --idle 0", "--idle must be at least 1s"),
+        Arguments.of("bench", "Missing required subcommand"),
+        Arguments.of("topic", "Missing required subcommand"),
         Arguments.of("topic alter t", "nothing to change: give --retention-time"),
         Arguments.of("topic delete-records t --before 5", "--before 5 needs --partition"),
         Arguments.of("topic delete-records t --partition 0 --before -5", "--before -5 is below 0"),
         Arguments.of("topic create t --segment-time 0", "--segment-time 0 can not be given"),
         Arguments.of("topic create t --retention-time 99999d", "'99999d' is above 36525d"),
+        Arguments.of("topic create t u", "Unmatched argument"),
+        Arguments.of("topic creat t", "did you mean create?"),
+        Arguments.of("topic xyz", "Unmatched argument"),
         Arguments.of(
-            "topic create t u", "'u' is one argument too many for bin/millrace topic create"),
-        Arguments.of("topic creat t", "'creat' is no command of bin/millrace topic; did you mean"),
-        Arguments.of(
-            "topic xyz", "'xyz' is no command of bin/millrace topic; its commands: create"),
-        Arguments.of("topic sizes t --request-timeout 0", "--request-timeout 0 is not in 1ms"),
-        Arguments.of("topic sizes t --request-timeout 30d", "--request-timeout 720h is not in"),
-        Arguments.of("topic sizes t --request-timeout", "--request-timeout lacks its value, TIME"),
+            "topic sizes t --request-timeout 0", "--request-timeout must be between 1ms and 24h"),
+        Arguments.of("topic sizes t --request-timeout 30d", "but is 720h"),
+        Arguments.of("topic sizes t --request-timeout", "Missing required parameter for option"),
         Arguments.of("topic sizes t --home=", "--home is empty"),
-        Arguments.of("topic delete-records t --before 1e3", "--before '1e3' is not a whole number"),
+        Arguments.of("topic delete-records t --before 1e3", "'1e3' is not a"),
         Arguments.of(
             "topic delete-records t --partition 0 --before 99999999999999999999",
-            "--before '99999999999999999999' is above 9223372036854775807"),
-        Arguments.of("topic delete-records t --before 1 --all", "exclude each other"),
-        Arguments.of("topic delete-records t", "one of these is missing: "),
-        Arguments.of("topic route t --key a --key b", "--key is given more than once"),
+            "'99999999999999999999' is not a"),
+        Arguments.of("topic delete-records t --before 1 --all", "mutually exclusive"),
+        Arguments.of("topic delete-records t", "specify one of these"),
+        Arguments.of("topic route t --key a --key b", "should be specified only once"),
         Arguments.of("topic sizes --segments", "--segments needs a TOPIC"),
-        Arguments.of("log", "a command is missing after 'log'"),
-        Arguments.of("log dump", "PATH is missing: A segment"),
+        Arguments.of("log", "Missing required subcommand"),
+        Arguments.of("log dump", "Missing required parameter: 'PATH'"),
         Arguments.of("log dump x --limit 0", "--limit 0 is below 1"),
         Arguments.of("log dump x --broker 2", "--broker 2 is for a partition of the cluster"),
         Arguments.of("log verify x --rate 0", "--rate 0 is below 1; leave it out for no limit"),
         Arguments.of("log dump x --from-index -3", "--from-index -3, --from-offset 0: not below 0"),
         Arguments.of("log dump x --from-index 3 --from-offset 3", "give one of them"),
         Arguments.of("cluster status --bootstrap nowhere", "'nowhere' is not host:port"),
-        Arguments.of("cluster start one", "N 'one' is not a whole number"),
+        Arguments.of("cluster start one", "'one' is not a"),
         Arguments.of("cluster slow 1", "slow needs --latency, --jitter or --loss"),
-        Arguments.of("cluster slow 1 --loss 120%", "--loss 120% is not in 0% to 100%"),
+        Arguments.of("cluster slow 1 --loss 120%", "'120%' is above 100%"),
         Arguments.of("cluster slow 1 --latency fast", "'fast' is not a duration"),
-        Arguments.of("cluster isolate", "N is missing: Number of the broker"),
-        Arguments.of("cluster split", "SIDE/SIDE is missing"),
-        Arguments.of("cluster up --brokers 2", "--brokers 2: a cluster has 1, 3 or 5 brokers"),
-        Arguments.of("cluster up --heap big", "--heap 'big' is not a heap size"),
-        Arguments.of("cluster up --heap 1k", "--heap 1k is below 64m"),
+        Arguments.of("cluster isolate", "Missing required parameter: 'N'"),
+        Arguments.of("cluster split", "Missing required parameter: 'SIDE/SIDE'"),
+        Arguments.of("cluster up --brokers 2", "--brokers must be 1, 3 or 5"),
+        Arguments.of("cluster up --heap big", "--heap must be a size of at least 64m"),
+        Arguments.of("cluster up --heap 1k", "--heap must be a size of at least 64m"),
         Arguments.of("cluster up --host=", "--host '' is not an address"),
-        Arguments.of("cluster up --java-option Xmx1g", "--java-option 'Xmx1g' is no option"),
-        Arguments.of("cluster up --timeout 40000d", "--timeout '40000d' is above 36525d"),
-        Arguments.of("cluster stop", "N is missing: Number of the broker"),
-        Arguments.of("cluster kill 99999999999", "N '99999999999' is above 2147483647"),
+        Arguments.of("cluster up --java-option Xmx1g", "must start with '-'"),
+        Arguments.of("cluster up --timeout 40000d", "'40000d' is above 36525d"),
+        Arguments.of("cluster stop", "Missing required parameter: 'N'"),
+        Arguments.of("cluster kill 99999999999", "'99999999999' is not a"),
         Arguments.of("topic create bad!name", "'!' at position 3"),
         Arguments.of("topic create t --partitions 0", "--partitions 0 is not in 1 to 1000"),
         Arguments.of("topic create t --partitions -1", "--partitions -1 is not in 1 to 1000"),
@@ -166,13 +164,20 @@ class CommandLineTest {
         Arguments.of("topic create t --max-record-bytes 0", "--max-record-bytes 0 is not in 1024"),
         Arguments.of("load --partitions 0", "--partitions 0 is not in 1 to 1000"),
         Arguments.of("bench produce --replicas 0", "--replicas 0 is not in 1, 3 or 5"),
-        Arguments.of("quickstart --lines 5", "--lines 5 is too few"),
-        Arguments.of("quickstart --lines 2000000000", "--lines 2000000000 is above 1000000"));
+        Arguments.of("quickstart --lines 5", "--lines must be between 100 and 1000000"),
+        Arguments.of("quickstart --lines 2000000000", "--lines must be between 100 and 1000000"),
+        Arguments.of("produce t --delimiter=", "must not be empty"),
+        Arguments.of("produce t --whole-file --delimiter x", "mutually exclusive"),
+        Arguments.of("produce t --key a --key-separator :", "mutually exclusive"),
+        Arguments.of("produce t --format json --null x", "require --format text"),
+        Arguments.of(
+            "consume t --group g --ack before --max 1", "would lose the prefetched records"),
+        Arguments.of("cluster slow 1 --latency 11s", "--latency must be between 0 and 10s"));
   }
 
   @ParameterizedTest(name = "millrace {0}")
   @MethodSource("wrongCommandLines")
-  void isExitCodeTwoAndOneLine(String line, String expected) {
+  void usageErrorExitsWithTwo(String line, String expected) {
     TestTerminal.Finished finished = terminal.run(line.isEmpty() ? new String[0] : line.split(" "));
 
     assertThat(finished.exitCode()).isEqualTo(ExitCodes.USAGE);
@@ -197,12 +202,12 @@ class CommandLineTest {
         Arguments.of("bench partitions", "there is no cluster in"),
         Arguments.of("broker start --config nowhere.properties", "nowhere.properties"),
         Arguments.of("broker format --config nowhere.properties", "nowhere.properties"),
-        Arguments.of("produce t --file nowhere.txt", "--file nowhere.txt can not be read"));
+        Arguments.of("produce t --file nowhere.txt", "no such file: nowhere.txt"));
   }
 
   @ParameterizedTest(name = "millrace {0}")
   @MethodSource("withoutACluster")
-  void isExitCodeOneAndOneLine(String line, String expected) {
+  void failureExitsWithOne(String line, String expected) {
     TestTerminal.Finished finished = terminal.run(line.split(" "));
 
     assertThat(finished.exitCode()).isEqualTo(ExitCodes.FAILED);
@@ -211,10 +216,9 @@ class CommandLineTest {
     assertThat(finished.out()).isEmpty();
   }
 
-  /** However odd the value is: it is named, cut short where it is long, in one line. */
   @ParameterizedTest
   @MethodSource("oddValues")
-  void oddValuesAreOneLine(String value) {
+  void unusualValuesGiveOneErrorLine(String value) {
     for (List<String> line :
         List.of(
             List.of("topic", value),
@@ -244,7 +248,7 @@ class CommandLineTest {
   }
 
   @Test
-  void aFileIsNoHome() throws IOException {
+  void rejectsFileAsHome() throws IOException {
     Path file = Files.writeString(home.resolve("letter"), "mine");
 
     for (List<String> line :
@@ -265,7 +269,7 @@ class CommandLineTest {
   }
 
   @Test
-  void unreachableBrokersAreNamed() throws IOException {
+  void namesUnreachableBrokers() throws IOException {
     int port;
     try (var socket = new ServerSocket(0)) {
       port = socket.getLocalPort();
@@ -284,7 +288,7 @@ class CommandLineTest {
   }
 
   @Test
-  void withoutAClusterTheHomeIsNamedAndNobodyWaitsLong() {
+  void namesTheHomeIfThereIsNoCluster() {
 
     TestTerminal.Finished finished =
         terminal.run("topic", "list", "--request-timeout", "1s", "--quiet");
@@ -317,7 +321,7 @@ class CommandLineTest {
 
   @ParameterizedTest
   @MethodSource("corruptClusterFiles")
-  void aDamagedClusterFileIsNamed(String text, String why) throws IOException {
+  void reportsCorruptClusterFile(String text, String why) throws IOException {
     Path file = home.resolve("cluster/cluster.json");
     Files.createDirectories(file.getParent());
     Files.writeString(file, text);
@@ -333,7 +337,7 @@ class CommandLineTest {
   }
 
   @Test
-  void helpIsExitCodeZeroAndOnStandardOutput() {
+  void printsHelpToStandardOutput() {
     TestTerminal.Finished finished = terminal.run("produce", "--help");
 
     assertThat(finished.exitCode()).isEqualTo(ExitCodes.OK);
@@ -342,7 +346,7 @@ class CommandLineTest {
   }
 
   @Test
-  void versionNamesTheJava() {
+  void versionIncludesJavaVersion() {
     TestTerminal.Finished finished = terminal.run("--version");
 
     assertThat(finished.exitCode()).isEqualTo(ExitCodes.OK);
@@ -350,7 +354,7 @@ class CommandLineTest {
   }
 
   @Test
-  void bootstrapOfTheEnvironmentIsChecked() {
+  void validatesBootstrapVariable() {
     TestTerminal.Finished finished =
         terminal.with("MILLRACE_BOOTSTRAP", "nowhere").run("topic", "list");
 

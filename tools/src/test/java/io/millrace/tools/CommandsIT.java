@@ -17,32 +17,20 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The commands against three broker processes. */
 @Timeout(120)
 class CommandsIT {
   @TempDir private static Path directory;
-  private static RunningCluster cluster;
-
-  @BeforeAll
-  static void up() throws IOException {
-    cluster = new RunningCluster(directory.resolve("home"));
-    cluster.up();
-  }
-
-  @AfterAll
-  static void down() {
-    cluster.close();
-  }
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
 
   @AfterEach
-  void allBrokersAreBack() {
+  void restartAllBrokers() {
     cluster.succeed("cluster", "up");
   }
 
@@ -83,7 +71,7 @@ class CommandsIT {
   }
 
   @Test
-  void linesComeBackOnceAndInOrderWhileLeadersAreKilled() throws Exception {
+  void deliversLinesOnceAndInOrderWhileLeadersAreKilled() throws Exception {
     cluster.succeed("topic", "create", "kills", "--partitions", "6", "--replicas", "3");
     String text = text(30_000);
     CompletableFuture<TestTerminal.Finished> producing =
@@ -103,14 +91,14 @@ class CommandsIT {
 
     TestTerminal.Finished produced = producing.get(90, TimeUnit.SECONDS);
     assertThat(produced.exitCode()).as(produced.err()).isEqualTo(ExitCodes.OK);
-    assertThat(produced.err()).contains("30,000 done, 0 not done, 0 unknown");
+    assertThat(produced.err()).contains("30,000 acked, 0 not stored, 0 unknown");
     String back = cluster.succeed("consume", "kills", "--format", "key-value").out();
     assertThat(back.lines().count()).isEqualTo(30_000);
     assertThat(perKey(back)).isEqualTo(perKey(text));
   }
 
   @Test
-  void consumeStartsAndEndsWhereItIsTold() {
+  void consumeHonorsStartAndEndOptions() {
     cluster.succeed("topic", "create", "ends", "--partitions", "2", "--replicas", "3");
     cluster.succeedWith(
         "a\nb\nc\nd\n", "produce", "ends", "--partition", "1", "--header", "origin=test");
@@ -125,7 +113,7 @@ class CommandsIT {
         .hasSize(4)
         .allMatch(line -> line.contains("\"headers\":[{\"key\":\"origin\",\"value\":\"test\"}]"));
     assertThat(cluster.fail("consume", "ends", "--partition", "1", "--from", "9"))
-        .contains("--from 9 is beyond the end 4 of partition 1");
+        .contains("--from 9 is beyond the high watermark 4 of ends-1");
   }
 
   private static String consume(String... more) {
@@ -135,7 +123,7 @@ class CommandsIT {
   }
 
   @Test
-  void badInputIsOneLine() {
+  void invalidInputGivesOneErrorLine() {
     cluster.succeed(
         "topic",
         "create",
@@ -153,13 +141,13 @@ class CommandsIT {
         .contains("topic small has no partition 2; its 2 partitions are 0 to 1");
     assertThat(
             cluster.failWith("k\tv\nno separator\n", "produce", "small", "--key-separator", "\\t"))
-        .contains("line 2 has no key separator '\\t'")
-        .contains("1 done");
+        .contains("line 2: no --key-separator '\\t'")
+        .contains("only the lines before it were sent");
     assertThat(cluster.failWith("x".repeat(3_000) + "\n", "produce", "small"))
         .contains("RECORD_TOO_LARGE")
-        .contains("1 of 1 record failed")
+        .contains("0 acked, 1 not stored")
         .contains("2000");
-    // Many records that each are allowed make batches that are, too.
+    // The limit applies to each record, not to their batch.
     cluster.succeedWith(("y".repeat(90) + "\n").repeat(500), "produce", "small");
     assertThat(cluster.fail("topic", "create", "small")).contains("TOPIC_EXISTS");
     assertThat(cluster.fail("topic", "create", "two", "--replicas", "2"))
@@ -247,7 +235,7 @@ class CommandsIT {
   }
 
   @Test
-  void statusTellsWhoIsDownAndWhoIsPaused() {
+  void statusShowsDownAndPausedBrokers() {
     cluster.succeed("topic", "create", "watched", "--partitions", "3", "--replicas", "3");
     cluster.awaitHealthy();
 
@@ -268,7 +256,7 @@ class CommandsIT {
   }
 
   @Test
-  void statusOfAClusterElsewhereIsAskedOfItsBrokers() {
+  void statusWorksWithBootstrapAddresses() {
     cluster.succeed("topic", "create", "elsewhere", "--partitions", "2", "--replicas", "3");
     cluster.awaitHealthy();
     String brokers = "127.0.0.1:" + cluster.basePort() + ",127.0.0.1:" + (cluster.basePort() + 1);
@@ -289,17 +277,17 @@ class CommandsIT {
     assertThat(whole.out()).contains("\"topic\": \"elsewhere\"");
 
     cluster.succeed("cluster", "kill", "1");
-    TestTerminal.Finished hurt = cluster.run("cluster", "status", "--bootstrap", brokers);
+    TestTerminal.Finished degraded = cluster.run("cluster", "status", "--bootstrap", brokers);
 
-    assertThat(hurt.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(hurt.out())
+    assertThat(degraded.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(degraded.out())
         .containsPattern("1 +unreachable ")
         .containsPattern("2 +running ")
         .contains("broker 1 does not respond");
   }
 
   @Test
-  void aWipedBrokerGetsEverythingAnew() {
+  void wipedBrokerResyncs() {
     assertThat(cluster.fail("cluster", "wipe", "3")).contains("broker 3 is running; stop it first");
     cluster.succeed("topic", "create", "wiped-orders", "--partitions", "2");
     assertThat(cluster.succeed("cluster", "stop", "3").err())
@@ -311,7 +299,7 @@ class CommandsIT {
   }
 
   @Test
-  void aSecondClusterOnTheSamePortsIsRefused() {
+  void aSecondClusterOnTheSamePortsIsRejected() {
     assertThat(
             cluster.fail(
                 "cluster",
@@ -326,7 +314,7 @@ class CommandsIT {
   }
 
   @Test
-  void aForeignDataDirectoryIsRefusedInOneLine() throws IOException {
+  void reportsDataDirectoryOfAnotherBroker() throws IOException {
     cluster.succeed("cluster", "kill", "3");
     Path identity = cluster.home().resolve("broker-3/data/broker.id");
     String own = Files.readString(identity);
@@ -344,7 +332,7 @@ class CommandsIT {
   }
 
   @Test
-  void loadChecksItselfThroughACrash() throws Exception {
+  void loadVerifiesRecordsAcrossACrash() throws Exception {
     CompletableFuture<TestTerminal.Finished> load =
         CompletableFuture.supplyAsync(
             () ->
@@ -370,22 +358,22 @@ class CommandsIT {
     TestTerminal.Finished finished = load.get(100, TimeUnit.SECONDS);
 
     assertThat(finished.exitCode()).as(finished.out() + finished.err()).isEqualTo(ExitCodes.OK);
-    assertThat(finished.out()).contains("\"lost\": 0", "\"doubled\": 0", "\"reordered\": 0");
-    assertThat(finished.out()).contains("ok: every acknowledged record is there once");
+    assertThat(finished.out()).contains("\"lost\": 0", "\"duplicated\": 0", "\"reordered\": 0");
+    assertThat(finished.out()).contains("ok: every acknowledged record is stored once");
 
-    assertRefused("--partitions says 3, but topic checked exists and has 4", "--partitions", "3");
-    assertRefused("--fsync says os, but topic checked exists and has always", "--fsync", "os");
-    assertRefused(
+    assertRejected("--partitions says 3, but topic checked exists and has 4", "--partitions", "3");
+    assertRejected("--fsync says os, but topic checked exists and has always", "--fsync", "os");
+    assertRejected(
         "--retention-time says 3600000, but topic checked exists and has 0",
         "--retention-time",
         "1h");
   }
 
-  private static void assertRefused(String complaint, String option, String value) {
-    TestTerminal.Finished refused =
+  private static void assertRejected(String message, String option, String value) {
+    TestTerminal.Finished rejected =
         cluster.terminal().run("load", "checked", "--duration", "1s", option, value);
-    assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(refused.err()).contains(complaint);
+    assertThat(rejected.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(rejected.err()).contains(message);
   }
 
   private static boolean topicExists(String topic) {
@@ -393,7 +381,7 @@ class CommandsIT {
   }
 
   @Test
-  void benchMeasuresBothDirections() {
+  void benchMeasuresProduceAndConsume() {
     JsonObject produce =
         cluster
             .json(
@@ -422,7 +410,7 @@ class CommandsIT {
   }
 
   @Test
-  void sizesAreThoseOfTheFiles() {
+  void reportedSizesMatchTheFiles() {
     cluster.succeed(
         "topic",
         "create",
@@ -462,7 +450,7 @@ class CommandsIT {
                     .isEqualTo(replica.get("bytes").getAsLong());
               }
             });
-    Path data = directory.resolve("home/broker-1/data");
+    Path data = cluster.home().resolve("broker-1/data");
     assertThat(cluster.succeed("log", "verify", data.toString()).out()).contains("verdict");
     assertThat(cluster.succeed("log", "verify", "sizes/0").out()).contains("verdict");
     assertThat(cluster.succeed("log", "dump", "sizes/1", "--broker", "2", "--limit", "1").out())
@@ -474,13 +462,15 @@ class CommandsIT {
 
   private static long bytesOnDisk(String topicId, JsonObject replica) throws IOException {
     Path log =
-        directory.resolve(
-            "home/broker-"
-                + replica.get("broker").getAsInt()
-                + "/data/topics/"
-                + topicId
-                + "-"
-                + replica.get("partition").getAsInt());
+        cluster
+            .home()
+            .resolve(
+                "broker-"
+                    + replica.get("broker").getAsInt()
+                    + "/data/topics/"
+                    + topicId
+                    + "-"
+                    + replica.get("partition").getAsInt());
     long bytes = 0;
     try (var files = Files.list(log)) {
       for (Path file : files.filter(each -> each.toString().endsWith(".log")).toList()) {
@@ -500,5 +490,27 @@ class CommandsIT {
       }
     }
     return bytes;
+  }
+
+  @Test
+  void jsonOutputRoundTripsThroughProduce() {
+    String records =
+        """
+      {"timestampMillis":0,"key":null,"value":null}
+      {"timestampMillis":1700000000000,"key":"","value":""}
+      {"timestampMillis":5,"keyBase64":"/wA=","valueBase64":"wyg="}
+      {"timestampMillis":7,"key":"müller","value":"a\\nb","headers":[{"key":"h","value":null},\
+      {"key":"h","value":""},{"key":"","valueBase64":"/w=="}]}
+      """;
+    String input = records;
+    for (String topic : List.of("original", "copy")) {
+      cluster.succeed("topic", "create", topic, "--partitions", "1");
+      cluster.succeedWith(input, "produce", topic, "--format", "json");
+      input = cluster.succeed("consume", topic, "--format", "json").out();
+
+      assertThat(input.replaceAll("\"topic\".*\"offset\":\\d,", "")).isEqualTo(records);
+    }
+    assertThat(cluster.succeed("consume", "copy", "--max=2", "--null=NIL", "--delimiter=;").out())
+        .isEqualTo("NIL;;");
   }
 }

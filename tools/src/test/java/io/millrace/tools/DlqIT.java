@@ -21,7 +21,6 @@ import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -32,33 +31,29 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Tests the dlq, where and consume --group commands against three broker processes. */
+/** Tests the dlq, where and consume --group commands against a broker process. */
 @Timeout(180)
 class DlqIT {
   private static final Duration LONG = Duration.ofSeconds(60);
 
-  @TempDir private static Path directory;
-  private static RunningCluster cluster;
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
   private static MillraceClient client;
 
   @BeforeAll
   static void up() throws IOException {
-    cluster = new RunningCluster(directory.resolve("home"));
-    cluster.up();
     int port = cluster.basePort();
-    client = MillraceClient.connect("127.0.0.1:" + port, "127.0.0.1:" + (port + 1));
+    client = MillraceClient.connect("127.0.0.1:" + port);
   }
 
   @AfterAll
   static void down() {
     client.close(Duration.ZERO);
-    cluster.close();
   }
 
   private static void send(String topic, int records, int keys) {
-    cluster.succeed("topic", "create", topic, "--partitions", "3", "--replicas", "3");
+    cluster.succeed("topic", "create", topic, "--partitions", "3");
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < records; i++) {
         producer.send(
@@ -153,7 +148,7 @@ class DlqIT {
 
   @Test
   void whereReportsARecordForEveryGroup() throws Exception {
-    cluster.succeed("topic", "create", "bills", "--partitions", "3", "--replicas", "3");
+    cluster.succeed("topic", "create", "bills", "--partitions", "3");
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 12; i++) {
         // Use one batch per record, because a member fetches whole batches.

@@ -12,30 +12,18 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a script sees of commands that could not end their work: processes of their own. */
+/** Runs commands as separate processes, to test signals and output errors. */
 @Timeout(120)
 class ExitCodesIT {
   @TempDir private static Path directory;
-  private static RunningCluster cluster;
-
-  @BeforeAll
-  static void up() throws IOException {
-    cluster = new RunningCluster(directory.resolve("home"));
-    cluster.up();
-  }
-
-  @AfterAll
-  static void down() {
-    cluster.close();
-  }
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
 
   private static Process start(File out, File err, String... args) throws IOException {
     var command =
@@ -52,7 +40,7 @@ class ExitCodesIT {
   }
 
   private static int code(Process process) throws InterruptedException {
-    assertThat(process.waitFor(30, TimeUnit.SECONDS)).as("it ends").isTrue();
+    assertThat(process.waitFor(30, TimeUnit.SECONDS)).as("process exited").isTrue();
     return process.exitValue();
   }
 
@@ -61,8 +49,8 @@ class ExitCodesIT {
   }
 
   @Test
-  void aSignalEndsAProduceThatWaitsForInput() throws Exception {
-    cluster.succeed("topic", "create", "waits", "--partitions", "1", "--replicas", "3");
+  void signalStopsProduceThatWaitsForInput() throws Exception {
+    cluster.succeed("topic", "create", "waits", "--partitions", "1");
     Path err = directory.resolve("produce.err");
     Process produce =
         start(directory.resolve("produce.out").toFile(), err.toFile(), "produce", "waits");
@@ -73,7 +61,7 @@ class ExitCodesIT {
           .atMost(Duration.ofSeconds(30))
           .until(() -> cluster.run("consume", "waits").out().equals("one\ntwo\n"));
 
-      // Not that of the process, which closes its input, too.
+      // Process.destroy() would also close the input.
       produce.toHandle().destroy();
 
       assertThat(code(produce)).isEqualTo(ExitCodes.SIGNAL);
@@ -87,8 +75,8 @@ class ExitCodesIT {
 
   @Test
   @EnabledOnOs(OS.LINUX)
-  void whatAFullDiskDidNotTakeIsNotCommitted() throws Exception {
-    cluster.succeed("topic", "create", "full", "--partitions", "1", "--replicas", "3");
+  void unwrittenOutputIsNotCommitted() throws Exception {
+    cluster.succeed("topic", "create", "full", "--partitions", "1");
     cluster.succeedWith("one\ntwo\n", "produce", "full");
     Path err = directory.resolve("consume.err");
     File full = new File("/dev/full");

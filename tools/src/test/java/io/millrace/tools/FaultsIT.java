@@ -7,7 +7,6 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -16,26 +15,22 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Network faults by command, against three broker processes. */
+/** Injects network faults between three broker processes. */
 @Timeout(180)
 class FaultsIT {
-  @TempDir private static Path directory;
-  private static RunningCluster cluster;
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
   private static final List<String> REJECTIONS = new ArrayList<>();
   private static String restartNotice;
 
-  /** The cluster is first made without the permission, so that it can be seen missing. */
+  /** Starts without --allow-faults first, to capture the rejections. */
   @BeforeAll
   static void up() throws IOException {
-    cluster = new RunningCluster(directory.resolve("home"));
-    cluster.up();
     REJECTIONS.add(cluster.fail("cluster", "isolate", "2"));
     restartNotice = cluster.succeed("cluster", "up", "--allow-faults").err();
     REJECTIONS.add(cluster.fail("cluster", "slow", "2", "--latency", "5ms"));
@@ -44,20 +39,14 @@ class FaultsIT {
     cluster.succeed("cluster", "up");
   }
 
-  @AfterAll
-  static void down() {
-    cluster.close();
-  }
-
   @AfterEach
-  void allIsWellAgain() {
-    // First: an isolated broker may know no metadata leader, for which cluster up would wait.
+  void healCluster() {
     cluster.succeed("cluster", "heal");
     cluster.succeed("cluster", "up");
     cluster.awaitHealthy();
   }
 
-  /** As "broker: from>to what", of every broker that says something. */
+  /** Returns the active faults, such as "2: 2>1 dropped". */
   private static List<String> faults() {
     TestTerminal.Finished status = cluster.run("cluster", "status", "--output", "json");
     JsonObject json = com.google.gson.JsonParser.parseString(status.out()).getAsJsonObject();
@@ -95,19 +84,19 @@ class FaultsIT {
   }
 
   @Test
-  void areRefusedUntilAllowedAndTheBrokersRestarted() {
+  void faultsRequirePermissionAndARestart() {
     assertThat(REJECTIONS)
         .hasSize(3)
         .allSatisfy(
             line -> assertThat(line).contains("does not allow network faults", "--allow-faults"));
 
     assertThat(restartNotice).contains("restart brokers 1, 2 and 3");
-    // Allowed by the cluster's file since then: the last cluster up did not say it again.
+    // The permission is stored, so the last cluster up did not need to repeat it.
     cluster.succeed("cluster", "isolate", "2");
   }
 
   @Test
-  void commandsAddUpAreShownAndHealed() {
+  void faultsAccumulateUntilHealed() {
     TestTerminal.Finished isolated = cluster.succeed("cluster", "isolate", "2");
     assertThat(isolated.err())
         .contains("injected faults between broker 2 and brokers 1 and 3")
@@ -134,10 +123,10 @@ class FaultsIT {
   }
 
   @Test
-  void aBrokerThatIsCutOffIsShownWithAllThatItMisses() {
+  void statusShowsIsolatedBrokerAndItsMissingReplicas() {
     cluster.succeed("topic", "create", "before", "--partitions", "1", "--replicas", "3");
     cluster.awaitHealthy();
-    // One that leads neither it nor the metadata, so that nothing has to be elected.
+    // Pick a broker that leads neither group, so that no election is needed.
     List<Integer> leaders = List.of(newestLeader("before"), newestLeader("(metadata)"));
     int isolated =
         Stream.of(1, 2, 3).filter(broker -> !leaders.contains(broker)).findFirst().orElseThrow();
@@ -150,7 +139,7 @@ class FaultsIT {
             () ->
                 assertThat(partition("before").get("health").getAsString())
                     .isEqualTo("broker " + isolated + " does not follow the leader"));
-    // The one that is cut off would be asked in vain, and knows it only at the end of its patience.
+    // Bypass the isolated broker, which would first wait for a metadata leader.
     String reached =
         others.stream()
             .map(broker -> "127.0.0.1:" + (cluster.basePort() + broker - 1))
@@ -171,7 +160,7 @@ class FaultsIT {
         .atMost(Duration.ofSeconds(20))
         .untilAsserted(
             () -> assertThat(partition("during").get("health").getAsString()).isEqualTo(missing));
-    // Several times: any broker could be the one that is asked first.
+    // Repeat, because any broker may be contacted first.
     for (int i = 0; i < 4; i++) {
       TestTerminal.Finished status = cluster.run("cluster", "status");
       assertThat(status.exitCode()).isEqualTo(ExitCodes.FAILED);
@@ -186,7 +175,7 @@ class FaultsIT {
   }
 
   @Test
-  void anIsolatedLeaderIsReplacedAndNothingIsLost() throws Exception {
+  void isolatedLeaderIsReplacedWithoutLoss() throws Exception {
     cluster.succeed("topic", "create", "isolated", "--partitions", "1", "--replicas", "3");
     CompletableFuture<TestTerminal.Finished> load =
         CompletableFuture.supplyAsync(
@@ -213,16 +202,16 @@ class FaultsIT {
     cluster.succeed("cluster", "heal");
     TestTerminal.Finished finished = load.get(100, TimeUnit.SECONDS);
     assertThat(finished.exitCode()).as(finished.out() + finished.err()).isEqualTo(ExitCodes.OK);
-    assertThat(finished.out()).contains("ok: every acknowledged record is there once");
+    assertThat(finished.out()).contains("ok: every acknowledged record is stored once");
     cluster.awaitHealthy();
     await()
         .atMost(Duration.ofSeconds(30))
         .untilAsserted(() -> assertThat(lags("isolated")).containsOnly(0));
   }
 
-  /** It can know of no leader, and says so soon enough for another one to be asked. */
+  /** The isolated broker must reject the request early enough for the client to try another. */
   @Test
-  void aTopicIsMadeThoughTheBrokerThatIsAskedFirstIsCutOff() {
+  void createsTopicThroughAnIsolatedBootstrapBroker() {
     cluster.awaitHealthy();
     int isolated = newestLeader("(metadata)") == 1 ? 2 : 1;
     cluster.succeed("cluster", "isolate", Integer.toString(isolated));
@@ -247,7 +236,7 @@ class FaultsIT {
   }
 
   @Test
-  void aStartWhileFaultsLastNamesThemAndDoesNotWait() {
+  void startDoesNotWaitForIsolatedBrokers() {
     cluster.succeed("cluster", "isolate", "2");
     cluster.succeed("cluster", "stop", "3");
 
@@ -304,7 +293,7 @@ class FaultsIT {
   }
 
   @Test
-  void whoCanNotBeToldIsNamed() {
+  void reportsPausedAndStoppedBrokers() {
     cluster.succeed("cluster", "isolate", "1");
     cluster.succeed("cluster", "pause", "3");
     cluster.succeed("cluster", "kill", "2");
@@ -320,7 +309,7 @@ class FaultsIT {
   }
 
   @Test
-  void aRestartEndsWhatTheBrokerMade() {
+  void restartClearsTheBrokersFaults() {
     cluster.succeed("cluster", "isolate", "2");
     cluster.succeed("cluster", "one-way", "3>1");
 

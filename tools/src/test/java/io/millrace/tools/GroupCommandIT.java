@@ -13,34 +13,18 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RetryableFailureException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Tests the group commands against broker processes. */
+/** Tests the group commands against a broker process. */
 @Timeout(300)
 class GroupCommandIT {
 
-  @TempDir static Path home;
-  private static RunningCluster cluster;
-
-  @BeforeAll
-  static void start() throws Exception {
-    cluster = new RunningCluster(home);
-    cluster.up();
-    cluster.awaitHealthy();
-  }
-
-  @AfterAll
-  static void stop() throws Exception {
-    cluster.close();
-  }
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
 
   private static JsonArray partitions(String group) {
     return cluster
@@ -51,7 +35,7 @@ class GroupCommandIT {
 
   @Test
   void describesResetsAndDeletesAGroup() throws Exception {
-    cluster.succeed("topic", "create", "orders", "--partitions", "2", "--replicas", "3");
+    cluster.succeed("topic", "create", "orders", "--partitions", "2");
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "orders", "--partition", "1");
     AtomicInteger handled = new AtomicInteger();
     String bootstrap = "127.0.0.1:" + cluster.basePort();
@@ -135,7 +119,7 @@ class GroupCommandIT {
   /** A member that is waiting for a failed dependency must not appear healthy. */
   @Test
   void whyReportsAnOpenCircuitBreaker() throws Exception {
-    cluster.succeed("topic", "create", "stuck", "--partitions", "1", "--replicas", "3");
+    cluster.succeed("topic", "create", "stuck", "--partitions", "1");
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     FailurePolicy policy =
@@ -165,7 +149,7 @@ class GroupCommandIT {
 
   @Test
   void routeShowsThePartitionOfAKey() {
-    cluster.succeed("topic", "create", "routed", "--partitions", "7", "--replicas", "3");
+    cluster.succeed("topic", "create", "routed", "--partitions", "7");
     cluster.succeedWith("customer-7\tx\n", "produce", "routed", "--key-separator", "\\t");
     JsonObject route =
         cluster

@@ -5,40 +5,44 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonObject;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
-import java.nio.file.Path;
+import java.nio.file.Files;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** The main job, end to end. */
+/** Runs the quickstart end to end. */
 @Timeout(120)
 class QuickstartIT {
-  @TempDir private Path directory;
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
 
   @Test
-  void tellsTheStoryAndLeavesTheClusterUp() throws IOException {
-    try (var cluster = new RunningCluster(directory.resolve("home"))) {
-      cluster.up();
+  void verifiesAllLinesAndLeavesTheClusterRunning() throws IOException {
 
-      TestTerminal.Finished first = cluster.succeed("quickstart", "--lines", "20000");
-      JsonObject second =
-          cluster.json("quickstart", "--lines", "5000", "--output", "json").getAsJsonObject();
+    TestTerminal.Finished first = cluster.succeed("quickstart", "--lines", "20000");
+    JsonObject second =
+        cluster.json("quickstart", "--lines", "5000", "--output", "json").getAsJsonObject();
 
-      assertThat(first.out())
-          .contains("kill -9 of broker", "20,000 lines acknowledged", "read back: 20,000 records")
-          .contains("0 missing, 0 twice, 0 out of order, 0 foreign -> the same")
-          .contains("millrace cluster down");
-      assertThat(directory.resolve("home/quickstart/read-back.tsv")).exists();
-      assertThat(second.get("topic").getAsString()).isEqualTo("quickstart-2");
-      assertThat(second.get("read").getAsLong()).isEqualTo(5_000);
-      assertThat(second.get("missing").getAsLong()).isZero();
-      cluster.awaitHealthy();
+    assertThat(first.out())
+        .contains("kill -9 of broker", "20,000 lines acknowledged", "read back 20,000 records")
+        .contains("ok: every acknowledged record is stored once")
+        .contains("millrace cluster down");
+    assertThat(sortedLines("read-back.tsv")).hasSize(5_000).isEqualTo(sortedLines("orders.tsv"));
+    assertThat(second.get("topic").getAsString()).isEqualTo("quickstart-2");
+    assertThat(second.get("read").getAsLong()).isEqualTo(5_000);
+    assertThat(second.get("verdict").getAsString()).startsWith("ok");
+    cluster.awaitHealthy();
 
-      cluster.succeed("cluster", "down");
+    cluster.succeed("cluster", "down");
 
-      TestTerminal.Finished down = cluster.run("cluster", "status");
-      assertThat(down.exitCode()).isEqualTo(ExitCodes.FAILED);
-      assertThat(down.out().lines().filter(line -> line.matches(" +\\d +down .*"))).hasSize(3);
-    }
+    TestTerminal.Finished down = cluster.run("cluster", "status");
+    assertThat(down.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(down.out().lines().filter(line -> line.matches(" +\\d +down .*"))).hasSize(3);
+  }
+
+  private List<String> sortedLines(String file) throws IOException {
+    return Files.readAllLines(cluster.home().resolve("quickstart").resolve(file)).stream()
+        .sorted()
+        .toList();
   }
 }

@@ -13,36 +13,46 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * A cluster of real broker processes for one test class, driven by command lines alone. Closing it
- * stops what still runs; a broker's log is printed when a command fails.
+ * Broker processes for one test class, controlled through the CLI. Register it as a static
+ * extension. The brokers' logs are printed when a command fails.
  */
-final class RunningCluster implements AutoCloseable {
+final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   static final int BROKERS = 3;
   private static final Duration HEALTHY_LIMIT = Duration.ofSeconds(60);
   private static final int LOG_LINES = 40;
 
-  /** Below the ports that the system gives to outgoing connections, which could take a broker's. */
+  /** Below the ephemeral port range, so that no outgoing connection takes a broker's port. */
   private static final int FIRST_PORT = 20_000;
 
   private static final int LAST_PORT = 32_000;
 
-  private final Path home;
-  private final TestTerminal terminal;
-  private final int basePort;
+  private final int brokers;
+  private Path home;
+  private TestTerminal terminal;
+  private int basePort;
 
-  RunningCluster(Path home) throws IOException {
-    this.home = home;
-    this.terminal = new TestTerminal(home);
-    this.basePort = freePorts();
+  /** Use one broker unless the test needs replication; it starts much faster. */
+  RunningCluster(int brokers) {
+    this.brokers = brokers;
   }
 
-  void up() {
+  @Override
+  public void beforeAll(ExtensionContext context) throws IOException {
+    home = Files.createTempDirectory("millrace-cli");
+    terminal = new TestTerminal(home);
+    basePort = freePorts();
     succeed(
         "cluster",
         "up",
+        "--brokers=" + brokers,
         "--base-port",
         Integer.toString(basePort),
         "--heap",
@@ -106,7 +116,7 @@ final class RunningCluster implements AutoCloseable {
     return lines.get(0);
   }
 
-  /** Waits until every broker and every partition is well; shows what is not. */
+  /** Waits until cluster status succeeds. */
   void awaitHealthy() {
     await()
         .atMost(HEALTHY_LIMIT)
@@ -139,18 +149,21 @@ final class RunningCluster implements AutoCloseable {
   }
 
   @Override
-  public void close() {
-    if (Files.exists(home.resolve("cluster.json"))) {
-      terminal.run("cluster", "down", "--timeout", "20s");
+  public void afterAll(ExtensionContext context) throws IOException {
+    terminal.run("cluster", "down", "--timeout", "20s");
+    try (Stream<Path> paths = Files.walk(home)) {
+      for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
     }
   }
 
   private static int freePorts() throws IOException {
-    // From a place that depends on the process, so that builds side by side rarely meet.
-    int span = LAST_PORT - FIRST_PORT;
-    int start = (int) (ProcessHandle.current().pid() * 7 % span);
-    for (int i = 0; i < span; i += BROKERS) {
-      int port = FIRST_PORT + (start + i) % (span - BROKERS);
+    // Start at a port that depends on the PID, so that parallel builds rarely collide.
+    int range = LAST_PORT - FIRST_PORT;
+    int start = (int) (ProcessHandle.current().pid() * 7 % range);
+    for (int i = 0; i < range; i += BROKERS) {
+      int port = FIRST_PORT + (start + i) % (range - BROKERS);
       if (isFree(port) && isFree(port + 1) && isFree(port + 2)) {
         return port;
       }

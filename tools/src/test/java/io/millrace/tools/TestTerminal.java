@@ -11,11 +11,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Runs command lines as a shell would, in this JVM, and keeps what they print. */
+/** Runs command lines in this JVM and captures their output. */
 public final class TestTerminal {
   private final Map<String, String> environment = new HashMap<>();
 
-  /** What a command left behind. */
+  /** The result of a command. */
   public record Finished(int exitCode, String out, String err) {
     public List<String> errorLines() {
       return err.lines().toList();

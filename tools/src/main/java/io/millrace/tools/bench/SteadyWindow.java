@@ -1,94 +1,58 @@
 package io.millrace.tools.bench;
 
+import java.util.LinkedHashMap;
+import java.util.Map;
 import org.HdrHistogram.Histogram;
 
 /**
- * What is measured: the part of a run after the warm-up.
- *
- * <p>The window opens when the last warm-up record is done and closes with the last record; rate
- * and latencies are of the records in between. JIT compilation, connections and first segments are
- * thus left out.
- *
- * <p>Threads: any; one lock.
+ * Measures throughput and latency after a warm-up, which excludes JIT compilation and connection
+ * setup. The window runs from the last warm-up record to the last record. Thread-safe.
  */
 final class SteadyWindow {
-  private static final int DIGITS = 3;
-  private static final long NANOS_PER_MICRO = 1_000;
-  private static final double NANOS_PER_SECOND = 1e9;
-
-  /**
-   * @param warmUpRecords done before the window, not measured
-   * @param failed records in the whole run that were not done
-   * @param seconds length of the window
-   */
-  record Result(
-      long warmUpRecords,
-      long records,
-      long failed,
-      long bytes,
-      double seconds,
-      double recordsPerSecond,
-      double mibPerSecond,
-      double p50Millis,
-      double p95Millis,
-      double p99Millis,
-      double p999Millis,
-      double maxMillis) {}
-
   private final long warmUpRecords;
-  private final Histogram latencyMicros = new Histogram(DIGITS);
-  private long done;
-  private long failed;
+  private final Histogram latencyMicros = new Histogram(3);
+  private long count;
   private long bytes;
-  private long records;
-  private long openedNanos;
-  private long lastNanos;
+  private long startNanos;
+  private long lengthNanos;
 
   SteadyWindow(long warmUpRecords) {
     this.warmUpRecords = warmUpRecords;
   }
 
-  synchronized void done(long nowNanos, long latencyNanos, long recordBytes) {
-    done++;
-    if (done <= warmUpRecords) {
-      openedNanos = nowNanos;
+  synchronized void record(long nowNanos, long latencyNanos, long recordBytes) {
+    count++;
+    if (count <= warmUpRecords) {
+      startNanos = nowNanos;
       return;
     }
-    if (warmUpRecords == 0 && done == 1) {
-      openedNanos = nowNanos - latencyNanos;
+    if (count == 1) {
+      startNanos = nowNanos - latencyNanos;
     }
-    records++;
     bytes += recordBytes;
-    lastNanos = Math.max(lastNanos, nowNanos);
-    latencyMicros.recordValue(Math.max(0, latencyNanos) / NANOS_PER_MICRO);
+    lengthNanos = Math.max(lengthNanos, nowNanos - startNanos);
+    latencyMicros.recordValue(Math.max(0, latencyNanos) / 1_000);
   }
 
-  synchronized void failed() {
-    failed++;
+  /** Returns the number of records so far, including the warm-up. */
+  synchronized long count() {
+    return count;
   }
 
-  synchronized long doneSoFar() {
-    return done;
-  }
-
-  synchronized Result result() {
-    double seconds = records == 0 ? 0 : Math.max(lastNanos - openedNanos, 1) / NANOS_PER_SECOND;
-    return new Result(
-        done - records,
-        records,
-        failed,
-        bytes,
-        seconds,
-        records == 0 ? 0 : records / seconds,
-        records == 0 ? 0 : bytes / seconds / (1024 * 1024),
-        millis(50),
-        millis(95),
-        millis(99),
-        millis(99.9),
-        latencyMicros.getMaxValue() / 1e3);
-  }
-
-  private double millis(double percentile) {
-    return latencyMicros.getValueAtPercentile(percentile) / 1e3;
+  synchronized Map<String, Object> results() {
+    long records = latencyMicros.getTotalCount();
+    double seconds = Math.max(lengthNanos, 1) / 1e9;
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("warmUpRecords", count - records);
+    fields.put("records", records);
+    fields.put("seconds", lengthNanos / 1e9);
+    fields.put("recordsPerSecond", records / seconds);
+    fields.put("mibPerSecond", bytes / seconds / (1 << 20));
+    fields.put("p50Millis", latencyMicros.getValueAtPercentile(50) / 1e3);
+    fields.put("p95Millis", latencyMicros.getValueAtPercentile(95) / 1e3);
+    fields.put("p99Millis", latencyMicros.getValueAtPercentile(99) / 1e3);
+    fields.put("p999Millis", latencyMicros.getValueAtPercentile(99.9) / 1e3);
+    fields.put("maxMillis", latencyMicros.getMaxValue() / 1e3);
+    return fields;
   }
 }

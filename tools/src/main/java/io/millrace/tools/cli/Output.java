@@ -36,6 +36,13 @@ public final class Output {
       return new Rows(List.of(columns));
     }
 
+    /** Builds a table from maps that have the same keys in the same order. */
+    public static Rows from(List<Map<String, Object>> objects) {
+      var rows = new Rows(objects.isEmpty() ? List.of() : List.copyOf(objects.get(0).keySet()));
+      objects.forEach(object -> rows.add(object.values().toArray()));
+      return rows;
+    }
+
     public Rows add(Object... values) {
       if (values.length != columns.size()) {
         throw new IllegalArgumentException(

@@ -11,9 +11,7 @@ public final class PartitionName {
 
   private PartitionName() {}
 
-  /**
-   * @throws UsageException if the text is not of this form
-   */
+  /** Returns the partition, or throws {@link UsageException} if the text is malformed. */
   public static TopicPartition parse(String text) {
     return find(text)
         .orElseThrow(

@@ -1,119 +1,95 @@
 package io.millrace.tools.fault;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.producer.Producer;
-import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.BrokerWatch;
-import io.millrace.tools.cli.Calls;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Threads;
+import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.ProducerOptions;
-import io.millrace.tools.topic.TopicSettingsOptions;
-import io.millrace.tools.topic.Topics;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.UUID;
+import java.util.LinkedHashMap;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** {@code millrace load}: traffic that checks itself, to be run while brokers are hurt. */
+/** {@code millrace load}: a self-verifying workload to run while injecting faults. */
 @Command(
     name = "load",
     description = {
-      "Send counters under many keys, read them back, and compare: nothing acknowledged may be"
-          + " lost, doubled, changed, or out of order.",
-      "Goes on while brokers fail; ends after --duration or with Ctrl-C. Exit code 1 when anything"
-          + " was wrong or could not be checked."
+      "Send records and verify that none is lost, duplicated, changed or reordered.",
+      "Keeps running through broker failures, until --duration or Ctrl-C. Exits with 1 if a guarantee"
+          + " was violated or could not be checked."
     })
 public final class LoadCommand implements Callable<Integer> {
-  private static final int DEFAULT_PARTITIONS = 12;
-
-  /** Each has a history in memory. */
   private static final int MAX_KEYS = 1_000_000;
+  private static final Duration FOREVER = Duration.ofDays(36_500);
+  private static final Duration MAX_BLOCK = Duration.ofSeconds(1);
+  private static final Duration GRACE = Duration.ofSeconds(10);
 
-  private static final int MOST_REPLICAS = 3;
-  private static final int LIVE_INTERVAL_MILLIS = 1_000;
-  private static final int PREFETCH_RECORDS = 20_000;
-  private static final int POLL_RECORDS = 2_000;
-  private static final int RUN_NAME_LENGTH = 8;
-  private static final long MAX_BLOCK_MILLIS = 1_000;
-  private static final long INTERRUPT_GRACE_MILLIS = 10_000;
-  private static final long STOP_MILLIS = 300;
-
-  private final CommandContext context;
+  // After a signal, sending and reading get only this long to finish.
+  private static final Duration SEND_GRACE = Duration.ofMillis(700);
+  private static final Duration READ_GRACE = Duration.ofMillis(1_500);
 
   @Mixin private ConnectOptions connect;
   @Mixin private ProducerOptions producerOptions;
-  @Mixin private TopicSettingsOptions topicSettings;
+  @Mixin private TestTopicOptions topicOptions;
 
   @Parameters(
       paramLabel = "TOPIC",
       arity = "0..1",
-      defaultValue = "load",
-      description = "Topic to use; made when it does not exist. Default: load")
-  private String topic;
+      description = "Topic to use; created if missing. Default: ${DEFAULT-VALUE}")
+  private String topic = "load";
 
   @Option(
       names = "--rate",
       paramLabel = "N",
-      defaultValue = "1000",
-      description = "Records per second; 0: as many as are taken. Default: 1000")
-  private double rate;
+      description = "Records per second, or 0 for no limit. Default: ${DEFAULT-VALUE}")
+  private double rate = 1_000;
 
-  @Option(
-      names = "--keys",
-      paramLabel = "N",
-      defaultValue = "1000",
-      description = "Number of keys, each a counter. Default: 1000")
-  private int keys;
+  @Option(names = "--keys", paramLabel = "N", description = "Key count. Default: ${DEFAULT-VALUE}")
+  private int keys = 1_000;
 
   @Option(
       names = "--size",
       paramLabel = "SIZE",
-      defaultValue = "100",
       converter = Quantities.BytesConverter.class,
-      description = "Bytes of a value. Default: 100")
-  private Long size;
+      description = "Value size. Default: ${DEFAULT-VALUE}")
+  private long size = 100;
 
   @Option(
       names = "--verify",
       negatable = true,
       defaultValue = "true",
       fallbackValue = "true",
-      description = "Read everything back and compare. On unless --no-verify")
+      description = "Read the records back and verify them. Default: on")
   private boolean verify;
 
-  @Option(
-      names = "--duration",
-      paramLabel = "TIME",
-      description = "How long to send. Default: until Ctrl-C")
-  private Duration duration;
+  @Option(names = "--duration", paramLabel = "TIME", description = "Stop sending after this time.")
+  private Duration duration = FOREVER;
 
   @Option(
       names = "--drain-timeout",
       paramLabel = "TIME",
       defaultValue = "60s",
-      description = "How long the reading of the rest may take at the end. Default: 60s")
+      description = "Time limit for reading the remaining records. Default: ${DEFAULT-VALUE}")
   private Duration drainTimeout;
+
+  private final CommandContext context;
+  private final LoadVerifier verifier = new LoadVerifier();
+  private volatile Stopwatch sinceSignal;
+  private Stopwatch elapsed;
+  private long previouslyAcked;
 
   LoadCommand(CommandContext context) {
     this.context = context;
@@ -121,130 +97,103 @@ public final class LoadCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    requireSense();
+    topicOptions.validate();
+    Quantities.requireInRange("--keys", keys, 1, MAX_KEYS);
+    Quantities.requireInRange("--size", size, 1L, (long) ProducerOptions.MAX_RECORD_BYTES);
+    Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(1));
+    Quantities.requireAtLeast("--rate", rate, 0.0);
+    ProducerConfig config = producerOptions.config(connect.requestTimeout());
+    LoadRecords records = LoadRecords.ofSize(topic, (int) size);
     try (MillraceClient client = connect.connect(context)) {
-      List<TopicPartition> partitions = ensureTopic(client.admin());
-      Map<Integer, Long> starts = ends(client.admin(), partitions);
-      var records =
-          new LoadRecords(
-              UUID.randomUUID().toString().substring(0, RUN_NAME_LENGTH),
-              topic,
-              Math.toIntExact(size));
-      var verifier = new LoadVerifier(keys);
-      starts.forEach(verifier::startsAt);
-      var run = new LoadRun(records, verifier, keys, rate);
-      var watch = new BrokerWatch(() -> client.admin().describeCluster(), Instant::now);
-      var report = new LoadReport(context, run, verifier, watch, verify);
-      context.onSignal(run::interrupt, Duration.ofMillis(INTERRUPT_GRACE_MILLIS));
-      traffic(client, run, report, partitions, starts);
-      report.end();
-      return report.good() ? ExitCodes.OK : ExitCodes.FAILED;
-    }
-  }
-
-  private void traffic(
-      MillraceClient client,
-      LoadRun run,
-      LoadReport report,
-      List<TopicPartition> partitions,
-      Map<Integer, Long> starts)
-      throws InterruptedException {
-    ExecutorService threads = Executors.newFixedThreadPool(2);
-    try (Producer<byte[], byte[]> producer =
-            client.producer(producerOptions.config(connect.requestTimeout()));
-        Reader<byte[], byte[]> reader =
-            client.reader(
-                ReaderConfig.builder()
-                    .prefetch(Prefetch.of(PREFETCH_RECORDS).withMaxPollRecords(POLL_RECORDS))
-                    .build())) {
-      try {
-        reader.assign(partitions);
-        partitions.forEach(partition -> reader.seek(partition, starts.get(partition.partition())));
-        Future<Void> sending =
-            threads.submit(
-                () -> {
-                  run.send(producer, MAX_BLOCK_MILLIS);
-                  return null;
-                });
-        Future<?> reading = verify ? threads.submit(() -> run.read(reader, starts)) : null;
-        var ending = new LoadEnding(run, report);
-        watch(sending, reading, run, report);
-        ending.decide(sending, producer, producerOptions.deliveryTimeout().plusSeconds(10));
-        if (reading != null) {
-          ending.drain(
-              reading,
-              () -> client.admin().listOffsets(partitions, OffsetSpec.latest()),
-              drainTimeout);
-        }
-      } finally {
-        // The threads end before what they use is closed.
-        run.stopSending();
-        run.stopReading();
-        reader.wakeup();
-        threads.shutdown();
-        if (!threads.awaitTermination(STOP_MILLIS, TimeUnit.MILLISECONDS)) {
-          threads.shutdownNow();
-        }
+      var target = topicOptions.ensure(client.admin(), topic, connect.requestTimeout());
+      try (var readBack = ReadBack.open(client, target, records, verifier);
+          var workload = new Workload(client.producer(config), records, verifier)) {
+        run(workload, readBack, config.deliveryTimeout());
+        return report(workload);
       }
     }
   }
 
-  /** A live line each second until it is time to stop. */
-  private void watch(Future<?> sending, Future<?> reading, LoadRun run, LoadReport report)
+  private void run(Workload workload, ReadBack readBack, Duration deliveryTimeout)
       throws InterruptedException {
-    long startNanos = System.nanoTime();
-    while (!sending.isDone() && (reading == null || !reading.isDone()) && !run.stopped()) {
-      long waitMillis = LIVE_INTERVAL_MILLIS;
-      if (duration != null) {
-        long left = duration.toNanos() - (System.nanoTime() - startNanos);
-        if (left <= 0) {
-          break;
-        }
-        waitMillis = Math.min(waitMillis, Math.max(1, TimeUnit.NANOSECONDS.toMillis(left)));
+    elapsed = Stopwatch.start();
+    context.onSignal(() -> sinceSignal = Stopwatch.start(), GRACE);
+    ScheduledExecutorService timer = Threads.newDaemonExecutor("millrace-load-status");
+    timer.scheduleAtFixedRate(this::printStatus, 1, 1, TimeUnit.SECONDS);
+    try {
+      workload.start(
+          new Workload.Plan(keys, rate, Long.MAX_VALUE, MAX_BLOCK), Workload.AckListener.NONE);
+      if (verify) {
+        readBack.start(record -> {});
       }
-      run.awaitInterrupt(waitMillis);
-      report.live();
-    }
-    run.stopSending();
-  }
-
-  private void requireSense() {
-    topicSettings.validate();
-    producerOptions.requireSense();
-    if (keys < 1 || keys > MAX_KEYS) {
-      throw new UsageException("--keys " + keys + " is not in 1 to " + MAX_KEYS);
-    }
-    if (duration != null && duration.isZero()) {
-      throw new UsageException("--duration 0 is no time; leave it out to go on until Ctrl-C");
-    }
-    if (rate < 0) {
-      throw new UsageException("--rate " + rate + " is below 0; 0 means as many as are taken");
-    }
-    if (size < 1 || size > 16 * 1024 * 1024) {
-      throw new UsageException("--size " + size + " is not in 1 to 16777216 bytes");
+      Waits.until(duration, () -> sinceSignal != null || workload.isDone() || readBack.isDone());
+      context.progress().step("sending stopped; waiting for the remaining records");
+      workload.finish(deliveryTimeout.plus(GRACE), afterSignal(SEND_GRACE));
+      if (verify) {
+        readBack.finish(drainTimeout, afterSignal(READ_GRACE));
+      }
+    } finally {
+      timer.shutdownNow();
     }
   }
 
-  private List<TopicPartition> ensureTopic(Admin admin) throws InterruptedException {
-    TopicDescription description =
-        Topics.ensure(
-            admin,
-            topic,
-            brokers ->
-                topicSettings.spec(
-                    topic, DEFAULT_PARTITIONS, brokers >= MOST_REPLICAS ? MOST_REPLICAS : 1),
-            connect.requestTimeout());
-    topicSettings.requireSame(description);
-    return description.partitions().stream()
-        .map(partition -> new TopicPartition(topic, partition.partition()))
-        .toList();
+  private BooleanSupplier afterSignal(Duration delay) {
+    return () -> sinceSignal != null && sinceSignal.hasElapsed(delay);
   }
 
-  private Map<Integer, Long> ends(Admin admin, List<TopicPartition> partitions)
-      throws InterruptedException {
-    var ends = new HashMap<Integer, Long>();
-    Calls.await(admin.listOffsets(partitions, OffsetSpec.latest()), connect.requestTimeout())
-        .forEach((partition, end) -> ends.put(partition.partition(), end.offset()));
-    return ends;
+  /** Prints a new line every second, so that the history of an outage stays visible. */
+  private void printStatus() {
+    LoadVerifier.Counts counts = verifier.counts();
+    long seconds = (long) elapsed.seconds();
+    Object violations = counts.violations().isEmpty() ? "none" : counts.violations();
+    context
+        .progress()
+        .step(
+            "%02d:%02d  acked %,d (%,d/s)  in flight %,d  not stored %,d  unknown %,d%s",
+            seconds / 60,
+            seconds % 60,
+            counts.acked(),
+            counts.acked() - previouslyAcked,
+            counts.inFlight(),
+            counts.rejected(),
+            counts.unknown(),
+            verify ? "  |  unread " + counts.unread() + "  violations " + violations : "");
+    previouslyAcked = counts.acked();
+  }
+
+  private int report(Workload workload) {
+    LoadVerifier.Counts counts = verifier.counts();
+    AckRecorder acks = workload.acks();
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("seconds", elapsed.seconds());
+    fields.put("sent", counts.sent());
+    fields.put("acked", counts.acked());
+    fields.put("notDone", counts.rejected());
+    fields.put("unknown", counts.unknown());
+    fields.put("inFlight", counts.inFlight());
+    if (verify) {
+      fields.put("unknownAppeared", counts.unknownAppeared());
+      fields.put("unknownAbsent", counts.unknownAbsent());
+      fields.put("unknownUnchecked", counts.unknownUnchecked());
+      fields.put("read", counts.read());
+      fields.put("unread", counts.unread());
+      for (Violation violation : Violation.values()) {
+        fields.put(Formats.of(violation), counts.violations(violation));
+      }
+    }
+    fields.put("longestAckGapMillis", acks.longestGap().millis());
+    fields.put("longestPartitionAckGapMillis", acks.longestPartitionGap().millis());
+    fields.put("longestGapPartition", acks.longestPartitionGap().partition());
+    fields.put("ackP50Millis", acks.latencyMillis(50));
+    fields.put("ackP99Millis", acks.latencyMillis(99));
+    fields.put("ackMaxMillis", acks.latencyMillis(100));
+    boolean sentOnly = !verify && counts.acked() > 0 && counts.inFlight() == 0;
+    fields.put("verdict", sentOnly ? "sent, not verified" : counts.verdict());
+    fields.put("errors", workload.outcomes().failureRows());
+    Rows examples = Rows.of("violation");
+    verifier.examples().forEach(examples::add);
+    fields.put("examples", examples);
+    context.output().fields(fields);
+    return sentOnly || counts.isVerified() ? ExitCodes.OK : ExitCodes.FAILED;
   }
 }

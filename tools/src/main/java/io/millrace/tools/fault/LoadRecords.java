@@ -1,76 +1,74 @@
 package io.millrace.tools.fault;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.ProducerRecord;
-import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.UUID;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
- * The records of one run and back.
+ * Generates records that can be verified without being stored. The key is the prefix and a key
+ * index. The value is {@code NUMBER:BODY}, where the number counts the records of that key.
  *
- * <pre>
- * key    RUN ":" key number                    several runs may share a topic
- * value  RUN ":" key number ":" record number ":" filler up to the wanted size
- * </pre>
- *
- * The filler follows from key and record number, so each byte is checked when it comes back.
+ * @param keyPrefix distinguishes these records from others in the topic
  */
-public final class LoadRecords {
-  private static final int ALPHABET = 26;
+public record LoadRecords(String topic, String keyPrefix, Body body) {
+  private static final Pattern KEY_AND_NUMBER = Pattern.compile("(\\d{1,9}) (\\d{1,18}):");
+  private static final int LETTERS = 26;
 
-  private final String run;
-  private final String topic;
-  private final int valueBytes;
-  private final String prefix;
+  /** Computes a record's body. Equal arguments must give equal results. */
+  public interface Body {
+    String of(int key, long number);
+  }
 
-  public LoadRecords(String run, String topic, int valueBytes) {
-    this.run = run;
-    this.topic = topic;
-    this.valueBytes = valueBytes;
-    this.prefix = run + ":";
+  /** Returns records with a unique key prefix, and values padded to {@code valueBytes}. */
+  public static LoadRecords ofSize(String topic, int valueBytes) {
+    String prefix = UUID.randomUUID().toString().substring(0, 8) + ":";
+    return new LoadRecords(
+        topic,
+        prefix,
+        (key, number) -> {
+          var body = new StringBuilder(prefix + key + ":");
+          int length = valueBytes - (number + ":").length();
+          while (body.length() < length) {
+            body.append((char) ('a' + (key * 31L + number + body.length()) % LETTERS));
+          }
+          return body.toString();
+        });
   }
 
   public ProducerRecord<byte[], byte[]> record(int key, long number) {
-    return ProducerRecord.of(
-        topic, (prefix + key).getBytes(StandardCharsets.US_ASCII), value(key, number));
+    return ProducerRecord.of(topic, (keyPrefix + key).getBytes(UTF_8), value(key, number));
   }
 
   byte[] value(int key, long number) {
-    byte[] head = (run + ":" + key + ":" + number + ":").getBytes(StandardCharsets.US_ASCII);
-    byte[] value = Arrays.copyOf(head, Math.max(head.length, valueBytes));
-    int seed = Math.floorMod(key * 31 + Long.hashCode(number), ALPHABET);
-    for (int i = head.length; i < value.length; i++) {
-      value[i] = (byte) ('a' + (seed + i) % ALPHABET);
-    }
-    return value;
+    return (number + ":" + body.of(key, number)).getBytes(UTF_8);
   }
 
-  /** Tells the verifier what this record is. */
-  public void verify(ConsumerRecord<byte[], byte[]> record, LoadVerifier verifier) {
-    String key = record.key() == null ? "" : new String(record.key(), StandardCharsets.US_ASCII);
-    if (!key.startsWith(prefix)) {
-      verifier.passed(record.partition(), record.offset());
+  /** Checks every byte of a record that was read back, and reports it to the verifier. */
+  void verify(ConsumerRecord<byte[], byte[]> record, LoadVerifier verifier) {
+    String keyText = text(record.key());
+    if (!keyText.startsWith(keyPrefix)) {
+      verifier.skipped(record.partition(), record.offset());
       return;
     }
-    String[] parts =
-        record.value() == null
-            ? new String[0]
-            : new String(record.value(), StandardCharsets.US_ASCII).split(":", 4);
-    boolean wellFormed =
-        parts.length == 4
-            && key.equals(prefix + parts[1])
-            && parts[1].matches("\\d{1,9}")
-            && parts[2].matches("\\d{1,18}")
-            && Arrays.equals(
-                record.value(), value(Integer.parseInt(parts[1]), Long.parseLong(parts[2])));
-    if (wellFormed) {
-      verifier.seen(
-          Integer.parseInt(parts[1]),
-          Long.parseLong(parts[2]),
-          record.partition(),
-          record.offset());
-    } else {
-      verifier.changed(record.partition(), record.offset(), "key " + key);
+    Matcher id =
+        KEY_AND_NUMBER.matcher(keyText.substring(keyPrefix.length()) + " " + text(record.value()));
+    if (id.lookingAt()) {
+      int key = Integer.parseInt(id.group(1));
+      long number = Long.parseLong(id.group(2));
+      if (keyText.equals(keyPrefix + key) && Arrays.equals(record.value(), value(key, number))) {
+        verifier.read(key, number, record.partition(), record.offset());
+        return;
+      }
     }
+    verifier.changed(record.partition(), record.offset(), "key " + keyText);
+  }
+
+  private static String text(byte[] bytes) {
+    return bytes == null ? "" : new String(bytes, UTF_8);
   }
 }

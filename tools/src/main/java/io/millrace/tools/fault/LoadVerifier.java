@@ -1,66 +1,117 @@
 package io.millrace.tools.fault;
 
-import io.millrace.tools.fault.KeyHistory.Answer;
-import io.millrace.tools.fault.KeyHistory.Place;
+import io.millrace.common.Outcome;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.StringJoiner;
+import java.util.stream.Stream;
 
 /**
- * Compares what was acknowledged with what is read back.
+ * Compares the outcomes of sends with the records that are read back, and counts each {@link
+ * Violation}.
  *
- * <p>Every record of a key is a number that counts up. A record is lost when its receipt names an
- * offset that the reader has passed without seeing it; doubled, reordered and so on as {@link
- * Violation} says. Offsets must follow each other without a gap. A record with an unknown outcome
- * may be there once or not at all.
- *
- * <p>Threads: any; one lock, held for a few map operations.
+ * <p>The records of each key are numbered 0, 1, 2 and so on. An acknowledged record must be stored
+ * exactly once, a rejected one never, and one with an unknown outcome at most once. A record may be
+ * read before its outcome arrives. Verified records are forgotten, so memory use depends only on
+ * how far the reader lags. Thread-safe.
  */
 public final class LoadVerifier {
-  private static final int EXAMPLES = 20;
+  private static final int MAX_EXAMPLES = 20;
 
   /**
-   * Where things stand.
+   * A snapshot of the verification.
    *
-   * @param unread acknowledged and not yet read because the reader is not that far
-   * @param inFlight sent and without an answer
-   * @param unknownAppeared unknown ones that are there
-   * @param unknownAbsent unknown ones that the reader, at the end of every partition, has not met
-   * @param unknownUnchecked unknown ones of which nothing is known, for the reader is not that far
-   * @param readToEnd every partition was read to the end that it had after the last answer
+   * @param unknownAppeared records with an unknown outcome that were read back
+   * @param unread acknowledged records that the reader has not reached yet
+   * @param readToEnd whether every partition was read up to its final high watermark
    */
   public record Counts(
       long sent,
       long acked,
       long rejected,
       long unknown,
-      long inFlight,
       long unknownAppeared,
-      long unknownAbsent,
-      long unknownUnchecked,
       long read,
       long unread,
       boolean readToEnd,
       Map<Violation, Long> violations) {
+    public long inFlight() {
+      return sent - acked - rejected - unknown;
+    }
+
+    /** Returns the number of records with an unknown outcome that are known to be absent. */
+    public long unknownAbsent() {
+      return readToEnd ? unknown - unknownAppeared : 0;
+    }
+
+    public long unknownUnchecked() {
+      return unknown - unknownAppeared - unknownAbsent();
+    }
+
     public long violations(Violation violation) {
       return violations.getOrDefault(violation, 0L);
     }
 
-    public long allViolations() {
-      return violations.values().stream().mapToLong(Long::longValue).sum();
+    /** Returns whether records were acknowledged, all were checked, and nothing was wrong. */
+    public boolean isVerified() {
+      return violations.isEmpty() && readToEnd && unread == 0 && inFlight() == 0 && acked > 0;
     }
 
-    /** Nothing wrong, and nothing left that was not looked at. */
-    public boolean isVerified() {
-      return allViolations() == 0 && readToEnd && unread == 0 && inFlight == 0 && acked > 0;
+    /** Describes the result in one line. */
+    public String verdict() {
+      if (isVerified()) {
+        return "ok: every acknowledged record is stored once, at its offset, in order";
+      }
+      if (!violations.isEmpty()) {
+        var text = new StringJoiner("; ", "VIOLATED: ", "");
+        violations.forEach(
+            (kind, count) -> text.add(count + " " + kind + " (" + kind.description() + ")"));
+        return text.toString();
+      }
+      if (acked == 0) {
+        return "FAILED: no record was acknowledged";
+      }
+      return String.format(
+          "INCOMPLETE: no violation so far, %d in flight, %d unread%s",
+          inFlight(), unread, readToEnd ? "" : "; the end of the topic was not reached");
     }
   }
 
-  private final List<KeyHistory> keys = new ArrayList<>();
+  private record RecordId(int key, long number) {
+    @Override
+    public String toString() {
+      return "key " + key + " record " + number;
+    }
+  }
+
+  private record Position(int partition, long offset) {
+    @Override
+    public String toString() {
+      return "partition " + partition + " offset " + offset;
+    }
+  }
+
+  /** A record that still lacks its outcome or has not been read. */
+  private static final class Pending {
+    boolean hasOutcome;
+    Position ackedAt;
+    Position readAt;
+  }
+
+  private static final class KeyState {
+    final SequenceRanges rejected = new SequenceRanges();
+    long nextNumber;
+    long highestRead = -1;
+  }
+
+  private final Map<Integer, KeyState> keys = new HashMap<>();
+  private final Map<RecordId, Pending> pending = new LinkedHashMap<>();
   private final Map<Integer, Long> nextOffsets = new HashMap<>();
   private final Set<Integer> readToEnd = new HashSet<>();
   private final Map<Violation, Long> violations = new EnumMap<>(Violation.class);
@@ -72,181 +123,166 @@ public final class LoadVerifier {
   private long unknownAppeared;
   private long read;
 
-  public LoadVerifier(int keyCount) {
-    for (int i = 0; i < keyCount; i++) {
-      keys.add(new KeyHistory());
-    }
-  }
-
-  /** Reading of the partition begins here. */
-  public synchronized void startsAt(int partition, long offset) {
-    nextOffsets.put(partition, offset);
-  }
-
-  /** The number of the key's next record. */
+  /** Registers the next record of a key as sent, and returns its number. */
   public synchronized long send(int key) {
+    long number = keys.computeIfAbsent(key, k -> new KeyState()).nextNumber++;
+    pending.put(new RecordId(key, number), new Pending());
     sent++;
-    return keys.get(key).send();
+    return number;
   }
 
   public synchronized void acked(int key, long number, int partition, long offset) {
+    var id = new RecordId(key, number);
+    complete(id).ackedAt = new Position(partition, offset);
     acked++;
-    keys.get(key).acked(number, new Place(partition, offset), findings(key));
+    settle(id);
   }
 
-  public synchronized void rejected(int key, long number) {
+  /** Records a failed send. Only the outcome {@code NOT_DONE} promises that it was not stored. */
+  public synchronized void failed(int key, long number, Outcome outcome) {
+    var id = new RecordId(key, number);
+    Pending record = complete(id);
+    if (outcome != Outcome.NOT_DONE) {
+      unknown++;
+      settle(id);
+      return;
+    }
     rejected++;
-    keys.get(key).rejected(number, findings(key));
+    pending.remove(id);
+    if (record.readAt == null) {
+      keys.get(key).rejected.add(number);
+    } else {
+      report(Violation.RESURRECTED, id + " at " + record.readAt);
+    }
   }
 
-  public synchronized void unknown(int key, long number) {
-    unknown++;
-    keys.get(key).unknown(number, findings(key));
+  private Pending complete(RecordId id) {
+    Pending record = pending.get(id);
+    if (record == null || record.hasOutcome) {
+      throw new IllegalStateException(id + " was completed twice");
+    }
+    record.hasOutcome = true;
+    return record;
   }
 
-  /** A record of this run was read. */
-  public synchronized void seen(int key, long number, int partition, long offset) {
+  /** Sets the offset at which the reading of a partition starts. */
+  synchronized void startsAt(int partition, long offset) {
+    nextOffsets.put(partition, offset);
+  }
+
+  /** Registers an intact record that was read back. */
+  synchronized void read(int key, long number, int partition, long offset) {
     if (!advance(partition, offset)) {
       return;
     }
     read++;
-    if (key < 0 || key >= keys.size()) {
-      found(
-          Violation.FOREIGN,
-          "key " + key + ", read at partition " + partition + " offset " + offset);
+    var id = new RecordId(key, number);
+    var position = new Position(partition, offset);
+    KeyState state = keys.get(key);
+    if (state == null || number >= state.nextNumber) {
+      report(Violation.FOREIGN, id + " at " + position);
       return;
     }
-    keys.get(key).seen(number, new Place(partition, offset), findings(key));
+    state.highestRead = Math.max(state.highestRead, number);
+    Pending record = pending.get(id);
+    if (state.rejected.contains(number)) {
+      report(Violation.RESURRECTED, id + " at " + position);
+    } else if (record == null || record.readAt != null) {
+      report(Violation.DUPLICATED, id + " again at " + position);
+    } else {
+      if (number < state.highestRead) {
+        report(Violation.REORDERED, id + " at " + position + ", after record " + state.highestRead);
+      }
+      record.readAt = position;
+      settle(id);
+    }
   }
 
-  /** A record of somebody else was read: only its offset matters. */
-  public synchronized void passed(int partition, long offset) {
+  /** Registers a record of another producer. Only its offset is checked. */
+  synchronized void skipped(int partition, long offset) {
     advance(partition, offset);
   }
 
-  /** A record of this run was read whose bytes are not those sent. */
-  public synchronized void changed(int partition, long offset, String details) {
+  synchronized void changed(int partition, long offset, String details) {
     if (advance(partition, offset)) {
       read++;
-      found(Violation.CHANGED, "partition " + partition + " offset " + offset + ": " + details);
+      report(Violation.CHANGED, details + " at " + new Position(partition, offset));
     }
   }
 
-  public synchronized void unreadable(String details) {
-    found(Violation.UNREADABLE, details);
+  synchronized void unreadable(String details) {
+    report(Violation.UNREADABLE, details);
   }
 
-  /**
-   * The reader has reached the committed end that the partition had after the last answer: a
-   * receipt beyond it names a record that is gone.
-   */
-  public synchronized void readToEnd(int partition) {
+  /** Marks a partition as read up to the high watermark that it had after the last outcome. */
+  synchronized void readToEnd(int partition) {
     readToEnd.add(partition);
   }
 
-  /** False when the offset was handed out before: the record itself was looked at then. */
+  synchronized long nextOffset(int partition) {
+    return nextOffsets.get(partition);
+  }
+
+  /** Checks that offsets are consecutive. Returns false if this offset was already passed. */
   private boolean advance(int partition, long offset) {
-    Long expected = nextOffsets.get(partition);
-    if (expected == null) {
-      throw new IllegalStateException("partition " + partition + " has no start offset");
+    long expected = nextOffset(partition);
+    if (offset != expected) {
+      Violation violation = offset < expected ? Violation.REREAD : Violation.GAP;
+      report(violation, new Position(partition, offset) + ", expected " + expected);
     }
-    if (offset < expected) {
-      found(
-          Violation.REREAD,
-          "partition " + partition + " offset " + offset + ", expected was " + expected);
-      return false;
-    }
-    if (offset > expected) {
-      found(
-          Violation.GAP, "partition " + partition + " offsets " + expected + " to " + (offset - 1));
-    }
-    nextOffsets.put(partition, offset + 1);
-    return true;
+    nextOffsets.put(partition, Math.max(expected, offset + 1));
+    return offset >= expected;
   }
 
-  private KeyHistory.Findings findings(int key) {
-    return new KeyHistory.Findings() {
-      @Override
-      public void found(Violation violation, long number, String details) {
-        LoadVerifier.this.found(violation, "key " + key + " record " + number + " " + details);
-      }
-
-      @Override
-      public void unknownAppeared() {
-        unknownAppeared++;
-      }
-    };
+  private void settle(RecordId id) {
+    Pending record = pending.get(id);
+    if (!record.hasOutcome || record.readAt == null) {
+      return;
+    }
+    pending.remove(id);
+    if (record.ackedAt == null) {
+      unknownAppeared++;
+    } else if (!record.ackedAt.equals(record.readAt)) {
+      report(Violation.MISPLACED, id + " at " + record.readAt + ", acked at " + record.ackedAt);
+    }
   }
 
-  private void found(Violation violation, String details) {
+  private void report(Violation violation, String details) {
     violations.merge(violation, 1L, Long::sum);
-    example(violation, details);
-  }
-
-  private void example(Violation violation, String details) {
-    if (examples.size() < EXAMPLES) {
+    if (examples.size() < MAX_EXAMPLES) {
       examples.add(violation + ": " + details);
     }
   }
 
-  /** Lost ones are counted afresh each time: a late record turns from lost into reordered. */
+  /** Evaluated on demand, because a record that turns up later is misplaced rather than lost. */
+  private boolean isLost(Pending record) {
+    Position ack = record.ackedAt;
+    return ack != null
+        && (readToEnd.contains(ack.partition())
+            || ack.offset() < nextOffsets.getOrDefault(ack.partition(), 0L));
+  }
+
   public synchronized Counts counts() {
-    long[] lost = {0};
-    long[] unread = {0};
-    long[] inFlight = {0};
-    for (KeyHistory key : keys) {
-      key.forEachOpen(
-          (number, response, ack, seen) -> {
-            if (response == Answer.NONE) {
-              inFlight[0]++;
-            } else if (response == Answer.ACKED) {
-              (isPassed(ack) ? lost : unread)[0]++;
-            }
-          });
+    long lost = pending.values().stream().filter(this::isLost).count();
+    long unread = pending.values().stream().filter(record -> record.ackedAt != null).count() - lost;
+    var all = new EnumMap<>(violations);
+    if (lost > 0) {
+      all.put(Violation.LOST, lost);
     }
     boolean allRead = readToEnd.containsAll(nextOffsets.keySet());
-    long notMet = unknown - unknownAppeared;
-    var found = new EnumMap<>(violations);
-    if (lost[0] > 0) {
-      found.put(Violation.LOST, lost[0]);
-    }
-    return new Counts(
-        sent,
-        acked,
-        rejected,
-        unknown,
-        inFlight[0],
-        unknownAppeared,
-        allRead ? notMet : 0,
-        allRead ? 0 : notMet,
-        read,
-        unread[0],
-        allRead,
-        Map.copyOf(found));
+    return new Counts(sent, acked, rejected, unknown, unknownAppeared, read, unread, allRead, all);
   }
 
-  private boolean isPassed(Place place) {
-    if (readToEnd.contains(place.partition())) {
-      return true;
-    }
-    Long next = nextOffsets.get(place.partition());
-    return next != null && place.offset() < next;
-  }
-
-  /** Some of what was found, in words; lost ones last. */
+  /** Describes the first violations. */
   public synchronized List<String> examples() {
-    var all = new ArrayList<>(examples);
-    for (int i = 0; i < keys.size(); i++) {
-      int key = i;
-      keys.get(i)
-          .forEachOpen(
-              (number, response, ack, seen) -> {
-                if (response == Answer.ACKED && isPassed(ack) && all.size() < 2 * EXAMPLES) {
-                  all.add(
-                      Violation.LOST + ": key " + key + " record " + number + ", receipt " + ack);
-                }
-              });
-    }
-    return all;
+    Stream<String> lost =
+        pending.entrySet().stream()
+            .filter(entry -> isLost(entry.getValue()))
+            .map(entry -> "LOST: " + entry.getKey() + ", acked at " + entry.getValue().ackedAt);
+    return Stream.concat(examples.stream(), lost.limit(MAX_EXAMPLES)).toList();
+  }
+
+  synchronized int pendingCount() {
+    return pending.size();
   }
 }

@@ -3,12 +3,9 @@ package io.millrace.tools.fault;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * A set of numbers kept as ranges, since the records refused during an outage follow each other.
- * Not safe for use by several threads.
- */
+/** A set of numbers stored as ranges, because an outage rejects many consecutive records. */
 final class SequenceRanges {
-  /** First number of a range to the number after its last. */
+  /** Maps the start of each range to its exclusive end. */
   private final TreeMap<Long, Long> ends = new TreeMap<>();
 
   void add(long number) {
@@ -31,22 +28,6 @@ final class SequenceRanges {
   boolean contains(long number) {
     Map.Entry<Long, Long> range = ends.floorEntry(number);
     return range != null && number < range.getValue();
-  }
-
-  void remove(long number) {
-    if (!contains(number)) {
-      return;
-    }
-    Map.Entry<Long, Long> range = ends.floorEntry(number);
-    long first = range.getKey();
-    long end = range.getValue();
-    ends.remove(first);
-    if (first < number) {
-      ends.put(first, number);
-    }
-    if (number + 1 < end) {
-      ends.put(number + 1, end);
-    }
   }
 
   int ranges() {

@@ -1,25 +1,25 @@
 package io.millrace.tools.fault;
 
-/** What must never happen; the text says how it shows. */
+/** A broken guarantee, as detected by {@link LoadVerifier}. */
 public enum Violation {
-  LOST("acknowledged, and not there when its place was read"),
-  DUPLICATED("there twice"),
-  REORDERED("there after a later record of its key"),
-  MISPLACED("at another place than its receipt says"),
-  RESURRECTED("reported as certainly not done, and there"),
-  CHANGED("there with other bytes than were sent"),
-  FOREIGN("there and never sent"),
-  GAP("an offset was skipped"),
-  REREAD("an offset was handed out twice by the reader"),
-  UNREADABLE("the reader was refused for good");
+  LOST("acknowledged but missing"),
+  DUPLICATED("stored more than once"),
+  REORDERED("stored after a later record of the same key"),
+  MISPLACED("not at the acknowledged partition and offset"),
+  RESURRECTED("stored although reported as not stored"),
+  CHANGED("different from the bytes sent"),
+  FOREIGN("stored but never sent"),
+  GAP("offsets were skipped"),
+  REREAD("the reader returned an offset twice"),
+  UNREADABLE("the reader failed permanently");
 
-  private final String meaning;
+  private final String description;
 
-  Violation(String meaning) {
-    this.meaning = meaning;
+  Violation(String description) {
+    this.description = description;
   }
 
-  public String meaning() {
-    return meaning;
+  String description() {
+    return description;
   }
 }

@@ -1,97 +1,77 @@
 package io.millrace.tools.quickstart;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.client.producer.Producer;
-import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
-import io.millrace.tools.cli.Progress;
-import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Waits;
+import io.millrace.tools.fault.LoadRecords;
+import io.millrace.tools.fault.LoadVerifier;
+import io.millrace.tools.fault.ReadBack;
+import io.millrace.tools.fault.Workload;
 import io.millrace.tools.local.LocalCluster;
-import io.millrace.tools.records.ConsumeRun;
-import io.millrace.tools.records.KeyedLine;
-import io.millrace.tools.records.LineReader;
-import io.millrace.tools.records.ProduceRun;
-import io.millrace.tools.records.RecordFormat;
+import io.millrace.tools.records.Outcomes;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.io.OutputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** {@code millrace quickstart}: the whole promise once, on this machine, within half a minute. */
+/** {@code millrace quickstart}: shows that no record is lost when a leader crashes. */
 @Command(
     name = "quickstart",
     description = {
-      "Start three brokers, send a text file, kill the leader on the way, read everything back, and"
-          + " compare.",
-      "The cluster stays up. If the cluster of --home runs already it is used, with a new topic."
+      "Start three brokers, send lines of text while killing a leader, and verify them.",
+      "Reuses an existing cluster in --home. The cluster keeps running afterwards."
     })
 public final class QuickstartCommand implements Callable<Integer> {
   private static final int PARTITIONS = 12;
-  private static final int MOST_LINES = 1_000_000;
   private static final int REPLICAS = 3;
+  private static final int ORDERS = 1_000;
+  private static final List<String> PRODUCTS = List.of("kettle", "table", "shirt", "lamp");
+  private static final List<String> EVENTS = List.of("ordered", "paid", "packed", "shipped");
+
+  /** The lines are spread over this time, so that the kill happens while they are being sent. */
+  private static final double SEND_SECONDS = 5;
+
   private static final int KILL_AT_PERCENT = 40;
-  private static final int START_AT_PERCENT = 70;
-
-  /** So slow that the kill falls into the sending: about five seconds for the default lines. */
-  private static final double SECONDS_OF_SENDING = 5;
-
-  private static final Duration START_LIMIT = Duration.ofSeconds(60);
-  private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
-  private static final Duration SEND_LIMIT = Duration.ofSeconds(150);
-  private static final Duration OUTAGE_LIMIT = Duration.ofSeconds(5);
-  private static final Duration READ_IDLE_LIMIT = Duration.ofSeconds(30);
-  private static final int MAX_LINE_BYTES = 1024 * 1024;
-  private static final int PREFETCH_RECORDS = 20_000;
+  private static final int RESTART_AT_PERCENT = 70;
+  private static final Duration MAX_OUTAGE = Duration.ofSeconds(5);
+  private static final Duration TIMEOUT = Duration.ofSeconds(150);
 
   private final CommandContext context;
-  private final long startNanos = System.nanoTime();
+  private final Stopwatch elapsed = Stopwatch.start();
 
   @Option(
       names = "--lines",
       paramLabel = "N",
-      defaultValue = "100000",
-      description = "Lines of the text. Default: 100000")
-  private int lines;
+      description = "Number of lines to send. Default: ${DEFAULT-VALUE}")
+  private int lines = 100_000;
 
   @Option(
       names = "--base-port",
       paramLabel = "PORT",
-      description =
-          "Port of broker 1 when the cluster is made; the others take the ports after it."
-              + " Default: 19801")
+      description = "First of the brokers' ports. Default: " + LocalCluster.DEFAULT_BASE_PORT)
   private Integer basePort;
 
   @Option(
       names = "--heap",
       paramLabel = "SIZE",
-      description = "Heap of each broker that is started, as Java's -Xmx. Default: 512m")
+      description = "Maximum heap size per broker. Default: " + LocalCluster.DEFAULT_HEAP)
   private String heap;
 
   QuickstartCommand(CommandContext context) {
@@ -100,254 +80,140 @@ public final class QuickstartCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    if (lines < 100 || lines > MOST_LINES) {
-      throw new UsageException(
-          "--lines "
-              + lines
-              + (lines < 100
-                  ? " is too few to kill a broker amid; give 100 or more"
-                  : " is above " + MOST_LINES + ": they are compared in memory"));
-    }
-
-    LocalCluster cluster = cluster();
-    try (MillraceClient client =
-        ConnectOptions.connect(cluster.file().addresses(), REQUEST_TIMEOUT)) {
-      TopicDescription topic = topic(client);
-      Path text = context.home().directory().resolve("quickstart").resolve("orders.tsv");
-      QuickstartText.write(text, lines);
-      say("text: %s, %s lines, %s", text, Formats.count(lines), Formats.bytes(Files.size(text)));
-      int victim = send(client, cluster, topic, text);
-      KeyedComparison.Result result = readBack(client, cluster, topic, text);
-      return verdict(topic, victim, result);
+    Quantities.requireInRange("--lines", lines, 100, 1_000_000);
+    LocalCluster cluster = startCluster();
+    Path directory = Files.createDirectories(context.home().directory().resolve("quickstart"));
+    Path readBackFile = directory.resolve("read-back.tsv");
+    var verifier = new LoadVerifier();
+    try (MillraceClient client = cluster.connect(TIMEOUT)) {
+      TopicDescription topic = createTopic(client.admin());
+      var records = new LoadRecords(topic.name(), "order-", QuickstartCommand::event);
+      writeLines(records, directory.resolve("orders.tsv"));
+      int killed;
+      try (var out = new BufferedOutputStream(Files.newOutputStream(readBackFile));
+          var readBack = ReadBack.open(client, topic, records, verifier);
+          var workload = new Workload(client.producer(), records, verifier)) {
+        killed = sendWithCrash(workload, cluster, client.admin(), topic.name());
+        readBack.start(record -> writeLine(record.key(), record.value(), out));
+        readBack.finish(TIMEOUT, () -> false);
+      }
+      print("read back %,d records into %s", verifier.counts().read(), readBackFile);
+      return report(topic.name(), killed, verifier.counts());
     }
   }
 
-  private LocalCluster cluster() throws IOException, InterruptedException {
-    // A new cluster is there to be tried out, faults in its network included.
-    Boolean faults = context.home().hasCluster() ? null : Boolean.TRUE;
-    LocalCluster cluster =
-        LocalCluster.openOrCreate(
-            context.home(), new LocalCluster.Settings(null, basePort, null, heap, faults));
-    int brokers = cluster.file().brokers().size();
-    if (brokers < REPLICAS) {
-      throw new CommandException(
-          context.home().directory()
-              + " holds a cluster of "
-              + Formats.count(brokers, "broker")
-              + ", quickstart needs "
-              + REPLICAS
-              + "; choose another directory with --home");
-    }
-    say("cluster in %s", context.home().directory());
-    cluster.up(null, START_LIMIT, context.progress());
-    say("cluster is up: %s", String.join(", ", cluster.file().addresses()));
+  private LocalCluster startCluster() throws IOException, InterruptedException {
+    // A new cluster is meant for experiments, so it allows network faults.
+    Boolean allowFaults = context.home().hasCluster() ? null : Boolean.TRUE;
+    var settings = new LocalCluster.Settings(null, basePort, null, heap, allowFaults);
+    LocalCluster cluster = LocalCluster.openOrCreate(context.home(), settings);
+    print("starting the cluster in %s", context.home().directory());
+    cluster.up(null, TIMEOUT, context.progress());
+    cluster.requireAllRunning(REPLICAS);
+    print("cluster is up: %s", String.join(", ", cluster.file().addresses()));
     return cluster;
   }
 
-  private TopicDescription topic(MillraceClient client) throws InterruptedException {
-    List<String> taken = Calls.await(client.admin().listTopics(), REQUEST_TIMEOUT);
+  private TopicDescription createTopic(Admin admin) throws InterruptedException {
+    List<String> existing = Calls.await(admin.listTopics(), TIMEOUT);
     int number = 1;
-    while (taken.contains("quickstart-" + number)) {
+    while (existing.contains("quickstart-" + number)) {
       number++;
     }
-    TopicDescription topic =
-        Calls.await(
-            client.admin().createTopic(TopicSpec.of("quickstart-" + number, PARTITIONS, REPLICAS)),
-            REQUEST_TIMEOUT);
-    say(
-        "topic %s: %d partitions, %d replicas, fsync %s",
-        topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
+    var spec = TopicSpec.of("quickstart-" + number, PARTITIONS, REPLICAS);
+    TopicDescription topic = Calls.await(admin.createTopic(spec), TIMEOUT);
+    print(
+        "created topic %s: %d partitions, %d replicas, fsync %s",
+        topic.name(), PARTITIONS, REPLICAS, Formats.of(topic.fsync()));
     return topic;
   }
 
-  /** Sends the text, and kills and restarts the leader of a partition meanwhile; returns who. */
-  private int send(MillraceClient client, LocalCluster cluster, TopicDescription topic, Path text)
-      throws IOException, InterruptedException {
-    ExecutorService thread = Executors.newSingleThreadExecutor();
-    try (Producer<byte[], byte[]> producer = client.producer();
-        InputStream in = Files.newInputStream(text)) {
-      var run =
-          new ProduceRun(
-              producer,
-              new ProduceRun.Target(topic.name(), null, List.of()),
-              new KeyedLine.Parser("\t"),
-              lines / SECONDS_OF_SENDING,
-              SEND_LIMIT.toMillis());
-      say("sending, each line under the key before its tab");
-      Progress progress = context.progress();
-      Future<Void> sending =
-          thread.submit(
-              () -> {
-                run.run(new LineReader(in, MAX_LINE_BYTES), new Progress(context.terminal(), true));
-                return null;
-              });
-      int victim = disturb(client, cluster, topic, run, sending, progress);
-      awaitEnd(sending);
-      progress.clear();
-      if (run.outcomes().failed() > 0 || run.outcomes().done() != lines) {
-        throw new CommandException(
-            "of "
-                + Formats.count(lines, "line")
-                + " only "
-                + Formats.count(run.outcomes().done())
-                + " were acknowledged; "
-                + run.outcomes().failures());
+  private static String event(int order, long number) {
+    String product = PRODUCTS.get(order % PRODUCTS.size());
+    return " " + product + " #" + order + " " + EVENTS.get((int) (number % EVENTS.size()));
+  }
+
+  private void writeLines(LoadRecords records, Path file) throws IOException {
+    try (var out = new BufferedOutputStream(Files.newOutputStream(file))) {
+      for (int i = 0; i < lines; i++) {
+        var record = records.record(i % ORDERS, i / ORDERS);
+        writeLine(record.key(), record.value(), out);
       }
-      say("%s lines acknowledged", Formats.count(run.outcomes().done()));
-      return victim;
-    } finally {
-      thread.shutdownNow();
     }
+    print("sending %,d lines, keyed by order; a copy is in %s", lines, file);
   }
 
-  private int disturb(
-      MillraceClient client,
-      LocalCluster cluster,
-      TopicDescription topic,
-      ProduceRun run,
-      Future<Void> sending,
-      Progress progress)
+  private static void writeLine(byte[] key, byte[] value, OutputStream out) throws IOException {
+    out.write(key);
+    out.write('\t');
+    out.write(value);
+    out.write('\n');
+  }
+
+  /** Sends all lines while killing and restarting a leader. Returns the killed broker's ID. */
+  private int sendWithCrash(Workload workload, LocalCluster cluster, Admin admin, String topic)
       throws IOException, InterruptedException {
-    awaitShare(run, sending, KILL_AT_PERCENT, SEND_LIMIT, progress);
-    TopicDescription.Partition first =
-        Calls.await(client.admin().describeTopic(topic.name()), REQUEST_TIMEOUT)
-            .partitions()
-            .get(0);
-    int victim = first.leader() == 0 ? first.replicas().get(0).broker() : first.leader();
-    long doneBefore = run.outcomes().done();
-    cluster.broker(victim).kill();
-    say(
-        "kill -9 of broker %d, leader of partition %d, after %s acknowledged lines",
-        victim, first.partition(), Formats.count(doneBefore));
-    awaitShare(run, sending, START_AT_PERCENT, OUTAGE_LIMIT, progress);
-    say(
-        "%s lines acknowledged meanwhile by the other brokers; starting broker %d again",
-        Formats.count(run.outcomes().done() - doneBefore), victim);
-    cluster.start(victim, START_LIMIT, progress);
-    say("broker %d is back", victim);
-    return victim;
-  }
+    Outcomes outcomes = workload.outcomes();
+    workload.start(
+        new Workload.Plan(ORDERS, lines / SEND_SECONDS, lines, TIMEOUT), Workload.AckListener.NONE);
+    awaitAcks(workload, KILL_AT_PERCENT, TIMEOUT);
 
-  /** Until so many percent are acknowledged, the time is over, or the sending has ended. */
-  private void awaitShare(
-      ProduceRun run, Future<Void> sending, int percent, Duration limit, Progress progress)
-      throws InterruptedException {
-    long wanted = (long) lines * percent / 100;
-    Waits.until(
-        limit,
-        () -> {
-          if (progress.due()) {
-            progress.show("  " + Formats.count(run.outcomes().done()) + " lines acknowledged");
-          }
-          return run.outcomes().done() >= wanted || sending.isDone();
-        });
-    progress.clear();
-  }
+    var partition = Calls.await(admin.describeTopic(topic), TIMEOUT).partitions().get(0);
+    int leader =
+        partition.leader() != 0 ? partition.leader() : partition.replicas().get(0).broker();
+    cluster.broker(leader).kill();
+    long ackedBefore = outcomes.done();
+    print("kill -9 of broker %d, the leader of %s-0, after %,d acks", leader, topic, ackedBefore);
+    awaitAcks(workload, RESTART_AT_PERCENT, MAX_OUTAGE);
+    print("%,d more acks without broker %d; restarting it", outcomes.done() - ackedBefore, leader);
+    cluster.start(leader, TIMEOUT, context.progress());
 
-  private static void awaitEnd(Future<Void> sending) throws IOException, InterruptedException {
-    try {
-      sending.get(SEND_LIMIT.toMillis(), TimeUnit.MILLISECONDS);
-    } catch (TimeoutException e) {
+    awaitAcks(workload, 100, TIMEOUT);
+    workload.finish(TIMEOUT, () -> false);
+    if (outcomes.done() != lines) {
       throw new CommandException(
-          "the sending did not end in " + Formats.millis(SEND_LIMIT.toMillis()), e);
-    } catch (ExecutionException e) {
-      if (e.getCause() instanceof IOException io) {
-        throw io;
-      }
-      throw new IllegalStateException(e.getCause());
+          "only %,d of %,d lines were acknowledged: %s",
+          outcomes.done(), lines, outcomes.failures());
     }
+    print("%,d lines acknowledged", lines);
+    return leader;
   }
 
-  private KeyedComparison.Result readBack(
-      MillraceClient client, LocalCluster cluster, TopicDescription topic, Path text)
-      throws IOException, InterruptedException {
-    Path copy = context.home().directory().resolve("quickstart").resolve("read-back.tsv");
-    List<TopicPartition> partitions =
-        topic.partitions().stream()
-            .map(partition -> new TopicPartition(topic.name(), partition.partition()))
-            .toList();
-    var ends = new HashMap<TopicPartition, Long>();
-    Calls.await(client.admin().listOffsets(partitions, OffsetSpec.latest()), REQUEST_TIMEOUT)
-        .forEach((partition, end) -> ends.put(partition, end.offset()));
-    var comparison = new KeyedComparison();
-    var parser = new KeyedLine.Parser("\t");
-    try (InputStream in = Files.newInputStream(text)) {
-      var reader = new LineReader(in, MAX_LINE_BYTES);
-      for (byte[] line = reader.next(); line != null; line = reader.next()) {
-        KeyedLine keyed = parser.parse(line, reader.lineNumber());
-        comparison.expect(text(keyed.key()), text(keyed.value()));
-      }
-    }
-    RecordFormat lines = RecordFormat.parse("key-value", "\t");
-    RecordFormat compared =
-        (record, out) -> {
-          comparison.got(text(record.key()), text(record.value()));
-          lines.write(record, out);
-        };
-    try (Reader<byte[], byte[]> reader =
-            client.reader(ReaderConfig.builder().prefetch(PREFETCH_RECORDS).build());
-        OutputStream out = new BufferedOutputStream(Files.newOutputStream(copy))) {
-      reader.assign(partitions);
-      reader.seek(partitions, OffsetSpec.earliest());
-      new ConsumeRun(reader, compared, out, new ConsumeRun.Limits(ends, 0, READ_IDLE_LIMIT))
-          .run(context.progress());
-    }
-    KeyedComparison.Result result = comparison.result();
-    say("read back: %s records, written to %s", Formats.count(result.got()), copy);
-    return result;
+  private void awaitAcks(Workload workload, int percent, Duration timeout)
+      throws InterruptedException {
+    long target = (long) lines * percent / 100;
+    Waits.until(timeout, () -> workload.outcomes().done() >= target || workload.isDone());
   }
 
-  private static String text(byte[] bytes) {
-    return bytes == null ? "" : new String(bytes, StandardCharsets.UTF_8);
-  }
-
-  private int verdict(TopicDescription topic, int victim, KeyedComparison.Result result) {
-    say(
-        "compared with the file: %s missing, %s twice, %s out of order, %s foreign -> %s",
-        Formats.count(result.missing()),
-        Formats.count(result.doubled()),
-        Formats.count(result.outOfOrder()),
-        Formats.count(result.foreign()),
-        result.same() ? "the same" : "NOT THE SAME");
+  private int report(String topic, int killed, LoadVerifier.Counts counts) {
+    print("%s", counts.verdict());
     if (context.output().isTable()) {
-      hints(topic.name(), victim);
+      context.output().message("\nThe cluster is still running. Try next:");
+      hint("cluster status", "show brokers, leaders and lag");
+      hint("consume " + topic + " --max 5 --format key-value", "print a few records");
+      hint("topic describe " + topic, "show the topic's settings");
+      hint("load --duration 60s", "run a self-verifying workload");
+      hint("cluster kill " + killed, "crash a broker meanwhile");
+      hint("cluster down", "stop the cluster");
     } else {
       var fields = new LinkedHashMap<String, Object>();
-      fields.put("topic", topic.name());
-      fields.put("killedBroker", victim);
-      fields.put("lines", result.expected());
-      fields.put("read", result.got());
-      fields.put("missing", result.missing());
-      fields.put("doubled", result.doubled());
-      fields.put("outOfOrder", result.outOfOrder());
-      fields.put("foreign", result.foreign());
-      fields.put("seconds", seconds());
+      fields.put("topic", topic);
+      fields.put("killedBroker", killed);
+      fields.put("lines", lines);
+      fields.put("read", counts.read());
+      fields.put("verdict", counts.verdict());
+      fields.put("seconds", elapsed.seconds());
       context.output().fields(fields);
     }
-    return result.same() ? ExitCodes.OK : ExitCodes.FAILED;
+    return counts.isVerified() ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
-  private void hints(String topic, int victim) {
-    context.output().message("\nThe cluster stays up. What to try next:");
-    hint("cluster status", "brokers, leaders, lags, health");
-    hint("consume " + topic + " --max 5 --format '%p:%o %k %v'", "some records with their places");
-    hint("topic describe " + topic, "its settings, and what they promise");
-    hint("load --duration 60s", "traffic that checks itself, while you, elsewhere,");
-    hint("cluster kill " + victim, "hurt it; also: start, pause, resume");
-    hint("cluster down", "stop it");
+  private void hint(String command, String purpose) {
+    context.output().message(String.format("  bin/millrace %-48s # %s", command, purpose));
   }
 
-  private void hint(String command, String what) {
-    context.output().message(String.format("  bin/millrace %-58s %s", command, what));
-  }
-
-  private void say(String format, Object... values) {
-    context
-        .output()
-        .message(String.format("%6.1f s  %s", seconds(), String.format(format, values)));
-  }
-
-  private double seconds() {
-    return (System.nanoTime() - startNanos) / 1e9;
+  private void print(String format, Object... arguments) {
+    String text = String.format(Locale.ROOT, format, arguments);
+    context.output().message(String.format(Locale.ROOT, "%6.1f s  %s", elapsed.seconds(), text));
   }
 }

@@ -1,75 +1,48 @@
 package io.millrace.tools.records;
 
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Stopwatch;
 import java.io.IOException;
-import java.io.OutputStream;
 import java.io.PrintStream;
 import java.time.Duration;
-import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.function.Supplier;
-import java.util.regex.Pattern;
+import java.util.Optional;
 
-/**
- * Reads the assigned partitions of a reader and writes each record.
- *
- * <p>Threads: {@link #run} on one thread; {@link #stop} from any.
- */
-public final class ConsumeRun {
-  private static final long POLL_MILLIS = 200;
-
-  /** So long without a record before anybody is asked why. */
-  private static final Duration QUIET = Duration.ofSeconds(5);
-
-  private static final Duration TROUBLE_INTERVAL = Duration.ofSeconds(10);
-
-  /** A line of {@link Reader#health} ends with the last error in brackets, if there is one. */
-  private static final Pattern TROUBLE = Pattern.compile("\\(.+\\)$");
+/** Prints the records of a reader's assigned partitions. Only {@link #stop} is thread-safe. */
+final class ConsumeRun {
+  private static final Duration POLL_TIMEOUT = Duration.ofMillis(200);
+  private static final Duration HEALTH_INTERVAL = Duration.ofSeconds(5);
 
   /**
-   * When to end.
+   * When to stop reading.
    *
-   * @param ends read up to these offsets, exclusive; null: follow what comes
-   * @param maxRecords 0: no limit
-   * @param idle longest time without a record: an end when following, a failure otherwise; zero: no
-   *     limit
+   * @param endOffsets exclusive end offsets, or null to follow the topic
+   * @param maxRecords 0 for no limit
+   * @param idleTimeout zero for no limit. Reaching it is an error unless following the topic.
    */
-  public record Limits(Map<TopicPartition, Long> ends, long maxRecords, Duration idle) {}
+  record Limits(Map<TopicPartition, Long> endOffsets, long maxRecords, Duration idleTimeout) {
+    boolean follow() {
+      return endOffsets == null;
+    }
+
+    boolean includes(TopicPartition partition, long offset) {
+      return follow() || offset < endOffsets.get(partition);
+    }
+  }
 
   private final Reader<byte[], byte[]> reader;
   private final RecordFormat format;
-  private final OutputStream out;
+  private final PrintStream out;
   private final Limits limits;
-  private final Supplier<String> silence;
-  private final Set<TopicPartition> unfinished = new HashSet<>();
-  private final long startNanos = System.nanoTime();
-  private long troubleNanos = startNanos - TROUBLE_INTERVAL.toNanos();
-  private volatile boolean stop;
+  private volatile boolean stopped;
   private long records;
 
-  public ConsumeRun(
-      Reader<byte[], byte[]> reader, RecordFormat format, OutputStream out, Limits limits) {
-    this(reader, format, out, limits, () -> "");
-  }
-
-  /**
-   * @param silence asked while no record comes: in words that no broker answers; empty: one does
-   */
-  public ConsumeRun(
-      Reader<byte[], byte[]> reader,
-      RecordFormat format,
-      OutputStream out,
-      Limits limits,
-      Supplier<String> silence) {
-    this.silence = silence;
+  ConsumeRun(Reader<byte[], byte[]> reader, RecordFormat format, PrintStream out, Limits limits) {
     this.reader = reader;
     this.format = format;
     this.out = out;
@@ -77,144 +50,81 @@ public final class ConsumeRun {
   }
 
   /**
-   * Returns the number of records written.
+   * Returns the number of records printed. Also stops when the output fails or is closed.
    *
-   * @throws SignalException stopped before the ends that were asked for
+   * @throws CommandException if a signal or the idle timeout comes before the end offsets
    */
-  public long run(Progress progress) throws IOException {
-    if (limits.ends() != null) {
-      unfinished.addAll(limits.ends().keySet());
-      dropFinished();
-      if (unfinished.isEmpty()) {
-        return 0;
-      }
-    }
-    long lastRecordNanos = System.nanoTime();
-    while (true) {
-      if (stop) {
-        if (limits.ends() == null) {
-          break;
-        }
+  long run(Progress progress) throws IOException {
+    Stopwatch elapsed = Stopwatch.start();
+    Stopwatch idle = elapsed;
+    Stopwatch sinceHealthCheck = elapsed;
+    while (!isFinished() && !out.checkError()) {
+      if (stopped || (!limits.idleTimeout().isZero() && idle.hasElapsed(limits.idleTimeout()))) {
         progress.clear();
-        throw new SignalException(
-            "after "
-                + Formats.count(records, "record")
-                + ", before the end of "
-                + Formats.count(unfinished.size(), "partition"));
+        return endEarly();
       }
-      List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
-      if (!polled.isEmpty()) {
-        lastRecordNanos = System.nanoTime();
+      if (poll()) {
+        idle = Stopwatch.start();
       }
-      sayTrouble(progress, lastRecordNanos);
-      boolean full = write(polled);
-      if (!flushed()) {
-        // The reader of a pipe has seen enough, as head(1) does.
-        break;
+      // An outage must not look like a topic without new records.
+      if (sinceHealthCheck.hasElapsed(HEALTH_INTERVAL)) {
+        sinceHealthCheck = Stopwatch.start();
+        firstError(reader).ifPresent(progress::step);
       }
       if (progress.due()) {
-        double seconds = Math.max((System.nanoTime() - startNanos) / 1e9, 1e-3);
-        progress.show(
-            Formats.count(records, "record")
-                + ", "
-                + Formats.count(Math.round(records / seconds))
-                + " records/s");
-      }
-      if (full) {
-        break;
-      }
-      if (limits.ends() != null) {
-        dropFinished();
-        if (unfinished.isEmpty()) {
-          break;
-        }
-      }
-      if (idleFor(lastRecordNanos)) {
-        if (limits.ends() == null) {
-          break;
-        }
-        progress.clear();
-        throw new CommandException(
-            "no record for "
-                + Formats.millis(limits.idle().toMillis())
-                + " before the end of "
-                + Formats.count(unfinished.size(), "partition")
-                + " ("
-                + reader.health().lines().findFirst().orElse("no further facts")
-                + "); "
-                + Formats.count(records, "record")
-                + " read");
+        progress.show("%,d records, %,d records/s", records, elapsed.rate(records));
       }
     }
     progress.clear();
     return records;
   }
 
-  /** A follower that gets nothing must not look like one of a topic where nothing happens. */
-  private void sayTrouble(Progress progress, long lastRecordNanos) {
-    long now = System.nanoTime();
-    if (now - lastRecordNanos < QUIET.toNanos()
-        || now - troubleNanos < TROUBLE_INTERVAL.toNanos()) {
-      return;
-    }
-    String trouble = silence.get();
-    if (trouble.isEmpty()) {
-      trouble = troubles(reader.health());
-    }
-    if (!trouble.isEmpty()) {
-      troubleNanos = now;
-      progress.step(trouble);
-    }
-  }
-
-  /** The lines of partitions that have a trouble, the first of them in full. */
-  static String troubles(String health) {
-    List<String> lines = health.lines().filter(line -> TROUBLE.matcher(line).find()).toList();
-    return lines.isEmpty()
-        ? ""
-        : lines.get(0)
-            + (lines.size() == 1
-                ? ""
-                : " (and " + Formats.count(lines.size() - 1, "further partition") + ")");
-  }
-
-  private boolean flushed() throws IOException {
-    if (out instanceof PrintStream printed) {
-      return !printed.checkError();
-    }
-    out.flush();
-    return true;
-  }
-
-  private boolean idleFor(long lastRecordNanos) {
-    return !limits.idle().isZero()
-        && System.nanoTime() - lastRecordNanos >= limits.idle().toNanos();
-  }
-
-  /** True when the limit of records is reached. */
-  private boolean write(List<ConsumerRecord<byte[], byte[]>> polled) throws IOException {
-    for (ConsumerRecord<byte[], byte[]> record : polled) {
-      if (limits.ends() != null) {
-        Long end = limits.ends().get(new TopicPartition(record.topic(), record.partition()));
-        if (end != null && record.offset() >= end) {
-          continue;
-        }
-      }
-      format.write(record, out);
-      records++;
-      if (limits.maxRecords() > 0 && records >= limits.maxRecords()) {
-        return true;
+  /** Prints the next records. Returns false if none arrived. */
+  private boolean poll() throws IOException {
+    var polled = reader.poll(POLL_TIMEOUT);
+    for (var record : polled) {
+      var partition = new TopicPartition(record.topic(), record.partition());
+      if (!reachedMax() && limits.includes(partition, record.offset())) {
+        format.write(record, out);
+        records++;
       }
     }
-    return false;
+    return !polled.isEmpty();
   }
 
-  private void dropFinished() {
-    unfinished.removeIf(partition -> reader.position(partition) >= limits.ends().get(partition));
+  private long endEarly() {
+    if (limits.follow()) {
+      return records;
+    }
+    String count = Formats.count(records, "record");
+    if (stopped) {
+      throw new SignalException("after %s, before the end of the topic", count);
+    }
+    throw new CommandException(
+        "timed out after %s, before the end of the topic; %s",
+        count, firstError(reader).orElse("try a longer --timeout"));
   }
 
-  public void stop() {
-    stop = true;
+  private boolean reachedMax() {
+    return limits.maxRecords() > 0 && records >= limits.maxRecords();
+  }
+
+  private boolean isFinished() {
+    return reachedMax()
+        || (!limits.follow()
+            && limits.endOffsets().keySet().stream()
+                .noneMatch(partition -> limits.includes(partition, reader.position(partition))));
+  }
+
+  /**
+   * A line of {@link Reader#health} ends with the partition's last error in parentheses, if any.
+   */
+  private static Optional<String> firstError(Reader<?, ?> reader) {
+    return reader.health().lines().filter(line -> line.endsWith(")")).findFirst();
+  }
+
+  void stop() {
+    stopped = true;
     reader.wakeup();
   }
 }

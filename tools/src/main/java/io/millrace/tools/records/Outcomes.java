@@ -3,73 +3,71 @@ package io.millrace.tools.records;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Waits;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
-import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BiConsumer;
 
-/**
- * How records ended: counts by outcome, and for each distinct error its count and its first case.
- *
- * <p>Threads: any; {@link #succeeded} takes no lock.
- */
+/** Counts the outcomes of sends, and groups the failures by error. Thread-safe. */
 public final class Outcomes {
   /**
-   * One distinct error.
+   * The records that failed with the same error code and outcome.
    *
-   * @param firstRecord number of the first record that it hit, as given by the caller
+   * @param firstRecord position of the first of them in send order, starting at 1
    */
   public record Failure(
-      ErrorCode code, Outcome outcome, long records, long firstRecord, String text) {}
-
-  /** The same error can leave one record certainly not done and another unknown. */
-  private record Kind(ErrorCode code, Outcome outcome) {
-    static final Comparator<Kind> ORDER =
-        Comparator.comparing(Kind::code).thenComparing(Kind::outcome);
-  }
-
-  private static final class Tally {
-    final String text;
-    long firstRecord;
-    long records;
-
-    Tally(long firstRecord, String text) {
-      this.firstRecord = firstRecord;
-      this.text = text;
+      ErrorCode code, Outcome outcome, long records, long firstRecord, String text) {
+    private Failure plus(Failure other) {
+      Failure first = firstRecord <= other.firstRecord ? this : other;
+      return new Failure(code, outcome, records + other.records, first.firstRecord, first.text);
     }
   }
 
+  private record Kind(ErrorCode code, Outcome outcome) {}
+
+  private final AtomicLong sent = new AtomicLong();
   private final LongAdder done = new LongAdder();
-  private final LongAdder notDone = new LongAdder();
-  private final LongAdder unknown = new LongAdder();
-  private final Map<Kind, Tally> failures = new TreeMap<>(Kind.ORDER);
+  private final Map<Kind, Failure> failures = new ConcurrentHashMap<>();
 
-  public void succeeded() {
-    done.increment();
+  /**
+   * Counts a send. The callback runs before its outcome is counted, so its effects are visible once
+   * {@link #inFlight} is zero.
+   */
+  public <T> void track(CompletableFuture<T> send, BiConsumer<T, Throwable> callback) {
+    long number = sent.incrementAndGet();
+    send.whenComplete(
+        (ack, error) -> {
+          callback.accept(ack, error);
+          if (error == null) {
+            done.increment();
+          } else {
+            addFailure(number, error);
+          }
+        });
   }
 
-  public void failed(long recordNumber, Throwable failure) {
-    Outcome outcome = outcomeOf(failure);
-    (outcome == Outcome.NOT_DONE ? notDone : unknown).increment();
-    ErrorCode code =
-        failure instanceof MillraceException typed ? typed.code() : ErrorCode.SERVER_ERROR;
-    synchronized (failures) {
-      Tally tally =
-          failures.computeIfAbsent(
-              new Kind(code, outcome),
-              each -> new Tally(recordNumber, String.valueOf(failure.getMessage())));
-      tally.records++;
-      tally.firstRecord = Math.min(tally.firstRecord, recordNumber);
-    }
+  private void addFailure(long number, Throwable error) {
+    ErrorCode code = error instanceof MillraceException e ? e.code() : ErrorCode.SERVER_ERROR;
+    var failure = new Failure(code, outcomeOf(error), 1, number, error.getMessage());
+    failures.merge(new Kind(code, failure.outcome()), failure, Failure::plus);
   }
 
-  /** A failure that carries no outcome tells nothing: unknown, never "not done". */
-  public static Outcome outcomeOf(Throwable failure) {
-    return failure instanceof MillraceException typed ? typed.outcome() : Outcome.UNKNOWN;
+  /** Returns the outcome that an error reports, or unknown if it reports none. */
+  public static Outcome outcomeOf(Throwable error) {
+    return error instanceof MillraceException e ? e.outcome() : Outcome.UNKNOWN;
+  }
+
+  public long sent() {
+    return sent.get();
   }
 
   public long done() {
@@ -77,52 +75,50 @@ public final class Outcomes {
   }
 
   public long notDone() {
-    return notDone.sum();
+    return count(Outcome.NOT_DONE);
   }
 
   public long unknown() {
-    return unknown.sum();
+    return count(Outcome.UNKNOWN);
   }
 
   public long failed() {
-    return notDone() + unknown();
+    return failures.values().stream().mapToLong(Failure::records).sum();
   }
 
-  /**
-   * Waits until so many records have ended. A producer's flush returns when futures are complete,
-   * which can be before the callbacks on them, and so these counts, have run.
-   *
-   * @return false: some have not ended in time
-   */
-  public boolean awaitEnded(long records, Duration limit) throws InterruptedException {
-    return Waits.until(limit, () -> done() + failed() >= records);
+  public long inFlight() {
+    return sent() - done() - failed();
   }
 
-  public List<Failure> failures() {
-    synchronized (failures) {
-      return failures.entrySet().stream()
-          .map(
-              entry ->
-                  new Failure(
-                      entry.getKey().code(),
-                      entry.getKey().outcome(),
-                      entry.getValue().records,
-                      entry.getValue().firstRecord,
-                      entry.getValue().text))
-          .toList();
+  private long count(Outcome outcome) {
+    return failures().stream()
+        .filter(f -> f.outcome() == outcome)
+        .mapToLong(Failure::records)
+        .sum();
+  }
+
+  /** Waits for all outcomes. A producer's flush can return before the callbacks have run. */
+  public void awaitAll(Duration timeout) throws InterruptedException {
+    if (!Waits.until(timeout, () -> inFlight() == 0)) {
+      throw new CommandException("no response for %,d records (outcome unknown)", inFlight());
     }
+  }
+
+  /** Returns the failures in the order of their first records. */
+  public List<Failure> failures() {
+    return failures.values().stream().sorted(Comparator.comparing(Failure::firstRecord)).toList();
   }
 
   public Rows failureRows() {
-    var rows = new Rows(List.of("error", "outcome", "records", "firstRecord", "text"));
-    for (Failure failure : failures()) {
-      rows.add(
-          failure.code().name(),
-          failure.outcome().name(),
-          failure.records(),
-          failure.firstRecord(),
-          failure.text());
-    }
+    var rows = Rows.of("error", "outcome", "records", "firstRecord", "text");
+    failures()
+        .forEach(f -> rows.add(f.code(), f.outcome(), f.records(), f.firstRecord(), f.text()));
     return rows;
+  }
+
+  @Override
+  public String toString() {
+    return String.format(
+        Locale.ROOT, "%,d acked, %,d not stored, %,d unknown", done(), notDone(), unknown());
   }
 }

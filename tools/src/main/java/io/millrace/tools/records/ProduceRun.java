@@ -2,183 +2,137 @@ package io.millrace.tools.records;
 
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.common.Header;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.cli.Waits;
-import java.io.IOException;
 import java.time.Duration;
-import java.util.List;
-import java.util.Locale;
-import java.util.concurrent.CompletableFuture;
+import java.util.LinkedHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.function.Function;
 
 /**
- * Sends the lines of a stream in their order and counts how each ended.
- *
- * <p>Memory is bounded by the producer's buffer: a full one makes the reading wait. The first
- * failure stops the reading, because a later line of the same key must not overtake one that
- * failed; lines under way are still awaited.
- *
- * <p>Threads: {@link #run} on one thread; {@link #stop} and the getters from any.
+ * Sends lines in input order. A full producer buffer blocks the reading, which bounds memory use.
+ * The first failure stops the reading, so that later lines do not overtake the failed one.
  */
-public final class ProduceRun {
-  /** What the lines become. */
-  public record Target(String topic, Integer partition, List<Header> headers) {}
-
-  /** After a flush only callbacks are left to run. */
-  private static final Duration CALLBACK_LIMIT = Duration.ofSeconds(10);
-
-  /** So long without an acknowledgement before it is said that there is none. */
-  private static final Duration QUIET = Duration.ofSeconds(3);
-
-  private static final Duration FLUSH_POLL = Duration.ofMillis(100);
+final class ProduceRun {
+  private static final Duration CALLBACK_TIMEOUT = Duration.ofSeconds(10);
 
   private final Producer<byte[], byte[]> producer;
-  private final Target target;
-  private final KeyedLine.Parser parser;
-  private final Throttler pacer;
-  private final long maxBlockMillis;
-  private final Duration quiet;
+  private final Duration deliveryTimeout;
+  private final Progress progress;
   private final Outcomes outcomes = new Outcomes();
-  private final CompletableFuture<Void> stop = new CompletableFuture<>();
-  private volatile long sent;
-  private volatile long bytes;
-  private volatile boolean atEnd;
-  private final long startNanos = System.nanoTime();
+  private final Stopwatch elapsed = Stopwatch.start();
+  private long bytes;
 
-  public ProduceRun(
-      Producer<byte[], byte[]> producer,
-      Target target,
-      KeyedLine.Parser parser,
-      double recordsPerSecond,
-      long maxBlockMillis) {
-    this(producer, target, parser, recordsPerSecond, maxBlockMillis, QUIET);
-  }
-
-  ProduceRun(
-      Producer<byte[], byte[]> producer,
-      Target target,
-      KeyedLine.Parser parser,
-      double recordsPerSecond,
-      long maxBlockMillis,
-      Duration quiet) {
-    this.quiet = quiet;
+  ProduceRun(Producer<byte[], byte[]> producer, Duration deliveryTimeout, Progress progress) {
     this.producer = producer;
-    this.target = target;
-    this.parser = parser;
-    this.pacer = new Throttler(recordsPerSecond);
-    this.maxBlockMillis = maxBlockMillis;
+    this.deliveryTimeout = deliveryTimeout;
+    this.progress = progress;
   }
 
   /**
-   * Returns when every line that was sent is decided.
+   * Sends all lines, at most {@code rate} per second (0 for no limit). Waits for the outcome of
+   * every sent record, even before throwing.
    *
-   * @throws RuntimeException of a line that can not be sent; lines before it are decided then
+   * @throws CommandException if a line is malformed, a record fails or the reader is stopped
    */
-  public void run(LineReader lines, Progress progress) throws IOException, InterruptedException {
+  void run(
+      DelimitedReader lines, Function<byte[], ProducerRecord<byte[], byte[]>> parser, double rate)
+      throws InterruptedException {
+    var throttler = new Throttler(rate);
+    boolean stopped;
     try {
-      byte[] line = lines.next();
-      while (line != null && !stop.isDone()) {
-        send(parser.parse(line, lines.lineNumber()), lines.lineNumber());
-        if (progress.due()) {
-          progress.show(progressLine());
-        }
-        line = lines.next();
+      for (byte[] line = lines.next(); line != null; line = lines.next()) {
+        throttler.await();
+        send(parser.apply(line), lines);
+        showProgress();
       }
-      // Input that can be stopped ends then, perhaps within a line.
-      atEnd = line == null && !stop.isDone();
+      stopped = lines.isStopped();
+    } catch (IllegalArgumentException e) {
+      throw new CommandException(
+          "line %d: %s; only the lines before it were sent", lines.lineNumber(), e.getMessage());
     } finally {
-      flush(progress);
-      outcomes.awaitEnded(sent, CALLBACK_LIMIT);
-      progress.clear();
+      flush();
+    }
+    if (outcomes.failed() > 0) {
+      Outcomes.Failure first = outcomes.failures().get(0);
+      throw new CommandException(
+          "line %d: %s (%s; lines after %d were not sent)",
+          first.firstRecord(), first.text(), outcomes, outcomes.sent());
+    }
+    if (stopped) {
+      throw new SignalException("after line %d; later lines were not sent", outcomes.sent());
     }
   }
 
-  /** With a word now and then: a cluster without a majority must not look like a hang. */
-  private void flush(Progress progress) throws InterruptedException {
-    // Not on the common pool: it has one thread on two processors, and this waits.
-    CompletableFuture<Void> flushed =
-        CompletableFuture.runAsync(
-            producer::flush, task -> new Thread(task, "millrace-flush").start());
-    long done = outcomes.done();
-    long sinceNanos = System.nanoTime();
-    while (!Waits.until(FLUSH_POLL, flushed::isDone)) {
-      if (outcomes.done() != done) {
-        done = outcomes.done();
-        sinceNanos = System.nanoTime();
-      }
-      long silentNanos = System.nanoTime() - sinceNanos;
-      if (silentNanos >= quiet.toNanos() && progress.due()) {
-        progress.show(
-            "waiting: nothing acknowledged for "
-                + Formats.millis(silentNanos / 1_000_000)
-                + ", "
-                + Formats.count(sent - done - outcomes.failed(), "record")
-                + " under way; see: bin/millrace cluster status");
-      }
-    }
-    flushed.join();
-  }
-
-  private void send(KeyedLine line, long lineNumber) throws InterruptedException {
-    pacer.await();
-    var record =
-        new ProducerRecord<>(
-            target.topic(), target.partition(), line.key(), line.value(), target.headers(), null);
-    var receipt = producer.sendBlocking(record, Duration.ofMillis(maxBlockMillis));
-    sent++;
-    bytes += line.value().length + (line.key() == null ? 0 : line.key().length);
-    receipt.whenComplete(
-        (stored, failure) -> {
-          if (failure == null) {
-            outcomes.succeeded();
-          } else {
-            stop();
-            outcomes.failed(lineNumber, failure);
+  private void send(ProducerRecord<byte[], byte[]> record, DelimitedReader lines)
+      throws InterruptedException {
+    outcomes.track(
+        producer.sendBlocking(record, deliveryTimeout),
+        (ack, error) -> {
+          if (error != null) {
+            lines.stop();
           }
         });
+    bytes += record.key() == null ? 0 : record.key().length;
+    bytes += record.value() == null ? 0 : record.value().length;
   }
 
-  /** Ends the reading after the line in hand. */
-  public void stop() {
-    stop.complete(null);
+  /** Keeps showing progress, so that an unavailable partition does not look like a hang. */
+  private void flush() throws InterruptedException {
+    Future<?> flush = Threads.start("millrace-flush", Executors.callable(producer::flush));
+    Waits.until(
+        deliveryTimeout,
+        () -> {
+          showProgress();
+          return flush.isDone();
+        });
+    Calls.await(flush, CALLBACK_TIMEOUT);
+    outcomes.awaitAll(CALLBACK_TIMEOUT);
+    progress.clear();
   }
 
-  /** Done when nothing more is to be read. */
-  CompletableFuture<?> stopped() {
-    return stop;
+  private void showProgress() {
+    if (progress.due()) {
+      progress.show(
+          "%,d acked, %,d in flight, %s", outcomes.done(), outcomes.inFlight(), throughput());
+    }
   }
 
-  /** Whether all lines were read, so that a stop left none behind. */
-  boolean atEnd() {
-    return atEnd;
+  private String throughput() {
+    String records = Formats.count(elapsed.rate(outcomes.done()));
+    return records + " records/s, " + Formats.bytes(elapsed.rate(bytes)) + "/s";
   }
 
-  public Outcomes outcomes() {
+  Outcomes outcomes() {
     return outcomes;
   }
 
-  public long sent() {
-    return sent;
-  }
-
-  public long bytes() {
-    return bytes;
-  }
-
-  public double seconds() {
-    return (System.nanoTime() - startNanos) / 1e9;
-  }
-
-  private String progressLine() {
-    double seconds = Math.max(seconds(), 1e-3);
-    return String.format(
-        Locale.ROOT,
-        "sent %s, done %s, %s records/s, %s/s",
-        Formats.count(sent),
-        Formats.count(outcomes.done()),
-        Formats.count(Math.round(outcomes.done() / seconds)),
-        Formats.bytes(bytes / seconds));
+  void report(Output output) {
+    if (output.isTable()) {
+      progress.step("%s in %s, %s", outcomes, elapsed, throughput());
+      for (Outcomes.Failure failure : outcomes.failures()) {
+        progress.step(
+            "  %,d from line %d: %s", failure.records(), failure.firstRecord(), failure.text());
+      }
+      return;
+    }
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("sent", outcomes.sent());
+    fields.put("done", outcomes.done());
+    fields.put("notDone", outcomes.notDone());
+    fields.put("unknown", outcomes.unknown());
+    fields.put("bytes", bytes);
+    fields.put("seconds", elapsed.seconds());
+    fields.put("errors", outcomes.failureRows());
+    output.fields(fields);
   }
 }

@@ -3,112 +3,68 @@ package io.millrace.tools.records;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.Compression;
 import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
-import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.TypeConversionException;
 
-/** How records are batched and sent: the options of every command that produces. */
+/** The batching and delivery options of every command that produces records. */
 public final class ProducerOptions {
-  /** The client's own limits. */
-  private static final long LEAST_BATCH_BYTES = 256;
+  /** The protocol's limit for a record, and for a batch. */
+  public static final int MAX_RECORD_BYTES = 16 << 20;
 
-  private static final long MOST_BATCH_BYTES = 16L * 1024 * 1024;
+  private static final long MIN_BATCH_BYTES = 256;
+  private static final Duration MAX_DELIVERY_TIMEOUT = Duration.ofHours(12);
 
   @Option(
       names = "--compression",
       paramLabel = "CODEC",
-      converter = CompressionConverter.class,
-      description = "none, gzip, snappy, lz4 or zstd. Default: none")
+      description = "${COMPLETION-CANDIDATES}. Default: ${DEFAULT-VALUE}")
   private Compression compression = Compression.NONE;
 
   @Option(
       names = "--batch-bytes",
       paramLabel = "SIZE",
+      defaultValue = "128k",
       converter = Quantities.BytesConverter.class,
-      description = "Largest batch. Default: 128k")
-  private Long batchBytes = 128L * 1024;
+      description = "Maximum batch size. Default: ${DEFAULT-VALUE}")
+  private long batchBytes;
 
   @Option(
       names = "--linger",
       paramLabel = "TIME",
-      description = "How long a batch waits for more records. Default: 5ms")
-  private Duration linger = Duration.ofMillis(5);
+      defaultValue = "5ms",
+      description = "Time that a batch waits for more records. Default: ${DEFAULT-VALUE}")
+  private Duration linger;
 
   @Option(
       names = "--buffer-bytes",
       paramLabel = "SIZE",
+      defaultValue = "32m",
       converter = Quantities.BytesConverter.class,
-      description = "Memory for records that are not acknowledged yet. Default: 32m")
-  private Long bufferBytes = 32L * 1024 * 1024;
+      description = "Memory for unacknowledged records. Default: ${DEFAULT-VALUE}")
+  private long bufferBytes;
 
   @Option(
       names = "--delivery-timeout",
       paramLabel = "TIME",
-      description = "How long a record may take, retries included. Default: 60s")
-  private Duration deliveryTimeout = Duration.ofSeconds(60);
+      defaultValue = "60s",
+      description = "Time limit per record, including retries. Default: ${DEFAULT-VALUE}")
+  private Duration deliveryTimeout;
 
+  /** Returns the configuration, or throws {@link UsageException} if an option is out of range. */
   public ProducerConfig config(Duration requestTimeout) {
-    requireSense();
+    Quantities.requireInRange(
+        "--batch-bytes", batchBytes, MIN_BATCH_BYTES, (long) MAX_RECORD_BYTES);
+    Quantities.requireAtLeast("--buffer-bytes", bufferBytes, batchBytes);
+    Quantities.requireInRange("--linger", linger, Duration.ZERO, Duration.ofMinutes(1));
+    Quantities.requireInRange(
+        "--delivery-timeout", deliveryTimeout, Duration.ofMillis(1), MAX_DELIVERY_TIMEOUT);
     return ProducerConfig.builder()
         .linger(linger)
-        .batchBytes(Math.toIntExact(batchBytes))
+        .batchBytes((int) batchBytes)
         .compression(compression)
         .bufferBytes(bufferBytes)
         .deliveryTimeout(deliveryTimeout)
         .requestTimeout(requestTimeout)
         .build();
-  }
-
-  /** Refuses what can not be meant, before anybody is asked. */
-  public void requireSense() {
-    if (batchBytes < LEAST_BATCH_BYTES || batchBytes > MOST_BATCH_BYTES) {
-      throw new UsageException(
-          "--batch-bytes "
-              + batchBytes
-              + " is not in "
-              + LEAST_BATCH_BYTES
-              + " to "
-              + MOST_BATCH_BYTES);
-    }
-    if (bufferBytes < batchBytes) {
-      throw new UsageException(
-          "--buffer-bytes " + bufferBytes + " is below --batch-bytes " + batchBytes);
-    }
-    Quantities.requireInRange("--linger", linger, Duration.ZERO, Duration.ofMinutes(1));
-    Quantities.requireInRange(
-        "--delivery-timeout",
-        deliveryTimeout,
-        Duration.ofMillis(1),
-        ProducerConfig.MAX_DELIVERY_TIMEOUT);
-  }
-
-  public Duration deliveryTimeout() {
-    return deliveryTimeout;
-  }
-
-  public Compression compression() {
-    return compression;
-  }
-
-  public long batchBytes() {
-    return batchBytes;
-  }
-
-  public Duration linger() {
-    return linger;
-  }
-
-  static final class CompressionConverter implements ITypeConverter<Compression> {
-    @Override
-    public Compression convert(String value) {
-      try {
-        return Compression.of(value);
-      } catch (IllegalArgumentException e) {
-        throw new TypeConversionException(
-            "'" + value + "' is not one of none, gzip, snappy, lz4, zstd");
-      }
-    }
   }
 }

@@ -1,72 +1,47 @@
 package io.millrace.tools.records;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.tools.cli.UsageException;
 import java.time.DateTimeException;
 import java.time.Instant;
-import java.time.LocalDate;
-import java.time.LocalDateTime;
-import java.time.OffsetDateTime;
 import java.time.ZoneId;
+import java.time.format.DateTimeFormatter;
+import java.util.Locale;
 
-/** Where reading begins: the values of {@code --from}. */
-public sealed interface StartPoint {
-  /** The first record that is still there. */
-  record Earliest() implements StartPoint {}
-
-  /** Only what comes from now on. */
-  record Latest() implements StartPoint {}
-
-  /** This offset of one partition. */
-  record AtOffset(long offset) implements StartPoint {}
-
-  /** The first record whose timestamp is at or after this. */
-  record AtTime(long millis) implements StartPoint {}
-
-  /**
-   * @param zone of a time without one
-   */
+/** The value of {@code consume --from}. Exactly one of the two components is set. */
+public record StartPoint(OffsetSpec lookup, Long offset) {
   static StartPoint parse(String text, ZoneId zone) {
-    if (text.equalsIgnoreCase("earliest")) {
-      return new Earliest();
-    }
-    if (text.equalsIgnoreCase("latest")) {
-      return new Latest();
-    }
     if (text.matches("\\d{1,18}")) {
-      return new AtOffset(Long.parseLong(text));
+      return new StartPoint(null, Long.valueOf(text));
     }
     try {
-      return new AtTime(time(text, zone));
+      return switch (text.toLowerCase(Locale.ROOT)) {
+        case "earliest" -> new StartPoint(OffsetSpec.earliest(), null);
+        case "latest" -> new StartPoint(OffsetSpec.latest(), null);
+        default -> new StartPoint(OffsetSpec.atTime(time(text, zone)), null);
+      };
     } catch (DateTimeException | ArithmeticException e) {
       throw new UsageException(
-          "--from '"
-              + text
-              + "' is not earliest, latest, an offset, @milliseconds, or a time such as"
-              + " 2026-01-31T08:00:00Z or 2026-01-31");
+          "--from '%s' is not earliest, latest, an offset or a time such as 2026-01-31T08:00:00Z",
+          text);
     }
   }
 
   /**
-   * Milliseconds since 1970 of {@code @milliseconds}, a date or a time.
+   * Converts {@code @MILLIS}, an ISO 8601 date or an ISO 8601 date and time to epoch milliseconds.
    *
-   * @param zone of one without a zone
-   * @throws DateTimeException if it is none of these
-   * @throws ArithmeticException if it is too far away
+   * @param zone applies if the text has no UTC offset
+   * @throws DateTimeException if the text is malformed
+   * @throws ArithmeticException if the result overflows
    */
-  static long time(String text, ZoneId zone) {
-    return text.matches("@\\d{1,18}")
-        ? Long.parseLong(text.substring(1))
-        : instant(text, zone).toEpochMilli();
-  }
-
-  private static Instant instant(String text, ZoneId zone) {
-    if (!text.contains("T")) {
-      return LocalDate.parse(text).atStartOfDay(zone).toInstant();
+  public static long time(String text, ZoneId zone) {
+    if (text.matches("@\\d{1,18}")) {
+      return Long.parseLong(text.substring(1));
     }
-    String clock = text.substring(text.indexOf('T'));
-    if (clock.matches(".*(Z|[+-]\\d{2}:?\\d{2})")) {
-      return OffsetDateTime.parse(text).toInstant();
-    }
-    return LocalDateTime.parse(text).atZone(zone).toInstant();
+    String dateTime = text.contains("T") ? text : text + "T00:00";
+    return DateTimeFormatter.ISO_DATE_TIME
+        .withZone(zone)
+        .parse(dateTime, Instant::from)
+        .toEpochMilli();
   }
 }

@@ -12,45 +12,43 @@ class SteadyWindowTest {
   }
 
   @Test
-  void theWarmUpIsLeftOut() {
+  void excludesWarmUp() {
     var window = new SteadyWindow(2);
-    window.done(millis(5_000), millis(5_000), 1_000);
-    window.done(millis(6_000), millis(6_000), 1_000);
+    window.record(millis(5_000), millis(5_000), 1_000);
+    window.record(millis(6_000), millis(6_000), 1_000);
     for (int i = 1; i <= 100; i++) {
-      window.done(millis(6_000 + i * 10L), millis(i), 1_024);
+      window.record(millis(6_000 + i * 10L), millis(i), 1_024);
     }
 
-    SteadyWindow.Result result = window.result();
+    var result = window.results();
 
-    assertThat(result.records()).isEqualTo(100);
-    assertThat(result.seconds()).isEqualTo(1.0);
-    assertThat(result.recordsPerSecond()).isEqualTo(100.0);
-    assertThat(result.mibPerSecond()).isCloseTo(100.0 / 1_024, within(1e-9));
-    assertThat(result.p50Millis()).isCloseTo(50, within(0.1));
-    assertThat(result.p99Millis()).isCloseTo(99, within(0.1));
-    assertThat(result.maxMillis()).isCloseTo(100, within(0.1));
+    assertThat((long) result.get("records")).isEqualTo(100);
+    assertThat((double) result.get("seconds")).isEqualTo(1.0);
+    assertThat((double) result.get("recordsPerSecond")).isEqualTo(100.0);
+    assertThat((double) result.get("mibPerSecond")).isCloseTo(100.0 / 1_024, within(1e-9));
+    assertThat((double) result.get("p50Millis")).isCloseTo(50, within(0.1));
+    assertThat((double) result.get("p99Millis")).isCloseTo(99, within(0.1));
+    assertThat((double) result.get("maxMillis")).isCloseTo(100, within(0.1));
   }
 
   @Test
-  void withoutWarmUpTheWindowOpensWithTheFirstSending() {
+  void startsAtTheFirstSendWithoutWarmUp() {
     var window = new SteadyWindow(0);
-    window.done(millis(100), millis(100), 1);
-    window.done(millis(1_000), millis(10), 1);
+    window.record(millis(100), millis(100), 1);
+    window.record(millis(1_000), millis(10), 1);
 
-    assertThat(window.result().seconds()).isEqualTo(1.0);
-    assertThat(window.result().recordsPerSecond()).isEqualTo(2.0);
+    assertThat((double) window.results().get("seconds")).isEqualTo(1.0);
+    assertThat((double) window.results().get("recordsPerSecond")).isEqualTo(2.0);
   }
 
   @Test
-  void nothingMeasuredIsZeroNotNonsense() {
+  void reportsZeroDuringWarmUp() {
     var window = new SteadyWindow(10);
-    window.done(1, 1, 1);
-    window.failed();
+    window.record(1, 1, 1);
 
-    SteadyWindow.Result result = window.result();
+    var result = window.results();
 
-    assertThat(result.records()).isZero();
-    assertThat(result.recordsPerSecond()).isZero();
-    assertThat(result.failed()).isEqualTo(1);
+    assertThat((long) result.get("records")).isZero();
+    assertThat((double) result.get("recordsPerSecond")).isZero();
   }
 }

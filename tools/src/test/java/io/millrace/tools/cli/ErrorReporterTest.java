@@ -31,7 +31,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void anUnexpectedFailureIsOneLineThatNamesTheFileWithTheRest() throws IOException {
+  void logsStackTraceOfUnexpectedExceptionToAFile() throws IOException {
     int code = report(new IllegalStateException("the wheel\nis broken"));
 
     Path details = directory.resolve("millrace-errors.log");
@@ -45,7 +45,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void aTypedErrorSaysWhenItsOutcomeIsUnknown() {
+  void reportsUnknownOutcome() {
     report(
         new ExecutionException(
             new MillraceException(ErrorCode.REQUEST_TIMEOUT, "no response in 30000 ms")));
@@ -56,7 +56,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void aTypedErrorThatCertainlyDidNothingIsPlain() {
+  void omitsOutcomeOfRejectedRequest() {
     assertThat(report(new MillraceException(ErrorCode.UNKNOWN_TOPIC, "topic x")))
         .isEqualTo(ExitCodes.FAILED);
 
@@ -64,7 +64,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void runningOutOfMemoryIsOneLineToo() {
+  void suggestsLargerHeapWhenOutOfMemory() {
     assertThat(report(new OutOfMemoryError("Java heap space"))).isEqualTo(ExitCodes.FAILED);
 
     assertThat(err.toString().lines()).hasSize(1);
@@ -72,7 +72,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void aStopBySignalHasACodeOfItsOwn() {
+  void signalExitsWith130() {
     assertThat(report(new SignalException("after line 3"))).isEqualTo(130);
 
     assertThat(err.toString())
@@ -80,7 +80,7 @@ class ErrorReporterTest {
   }
 
   @Test
-  void anInterruptStaysSet() {
+  void preservesInterruptFlag() {
     report(new InterruptedException());
 
     assertThat(Thread.interrupted()).isTrue();

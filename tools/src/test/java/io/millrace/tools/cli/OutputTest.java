@@ -24,7 +24,7 @@ class OutputTest {
   }
 
   @Test
-  void tableAlignsAndPutsNumbersRight() {
+  void tableRightAlignsNumbers() {
     output(Output.Format.table).rows(ROWS);
 
     assertThat(out.toString())
@@ -44,7 +44,7 @@ class OutputTest {
   }
 
   @Test
-  void aCellIsOneLineWhateverItHolds() {
+  void escapesControlCharacters() {
     var rows = new Rows(List.of("key", "value")).add("a\tb", "one\r\ntwo\u001b[2J");
 
     output(Output.Format.plain).rows(rows);
@@ -99,7 +99,7 @@ class OutputTest {
   }
 
   @Test
-  void sentencesAreForPeopleOnly() {
+  void printsMessagesOnlyInTableFormat() {
     output(Output.Format.json).message("hello");
     output(Output.Format.plain).message("hello");
     assertThat(out.toString()).isEmpty();

@@ -19,7 +19,7 @@ class QuantitiesTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"", "5", "s", "-5s", "1.5s", "5 minutes", "PTx"})
-  void notDurations(String text) {
+  void rejectsMalformedDuration(String text) {
     assertThatThrownBy(() -> Quantities.duration(text))
         .isInstanceOf(TypeConversionException.class)
         .hasMessageContaining("'" + text + "' is not a duration");
@@ -27,7 +27,7 @@ class QuantitiesTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"36526d", "999999999999d"})
-  void timesBeyondAHundredYearsAreRefused(String text) {
+  void rejectsDurationAboveHundredYears(String text) {
     assertThatThrownBy(() -> Quantities.duration(text))
         .isInstanceOf(TypeConversionException.class)
         .hasMessageContaining("'" + text + "' is above 36525d");
@@ -35,12 +35,12 @@ class QuantitiesTest {
 
   @ParameterizedTest
   @CsvSource({"0,0", "250ms,250ms", "90s,90s", "120s,2m", "60m,1h", "36525d,876600h"})
-  void timesInWords(String text, String words) {
+  void formatsDurations(String text, String words) {
     assertThat(Quantities.text(Quantities.duration(text))).isEqualTo(words);
   }
 
   @Test
-  void timesOutsideOfTheRangeOfAnOptionAreRefused() {
+  void checksOptionRange() {
     assertThatThrownBy(
             () ->
                 Quantities.requireInRange(
@@ -75,7 +75,7 @@ class QuantitiesTest {
   }
 
   @Test
-  void aSizeThatCanNotBeCountedIsRefused() {
+  void rejectsOverflowingSize() {
     assertThatThrownBy(() -> Quantities.bytes("99999999999999g"))
         .isInstanceOf(TypeConversionException.class)
         .hasMessageContaining("too large");

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 class StandardOutputTest {
   private final ByteArrayOutputStream err = new ByteArrayOutputStream();
 
-  /** Fails once, as a disk does that is full for a moment. */
+  /** Fails once, like a disk that is briefly full. */
   private static final class Failing extends OutputStream {
     final ByteArrayOutputStream taken = new ByteArrayOutputStream();
     private String reason;
@@ -46,7 +46,7 @@ class StandardOutputTest {
   }
 
   @Test
-  void aCommandWhoseOutputIsLostFails() {
+  void commandFailsIfOutputIsLost() {
     assertThat(help(new Failing("No space left on device"))).isEqualTo(ExitCodes.FAILED);
     assertThat(err.toString())
         .isEqualToIgnoringNewLines(
@@ -54,13 +54,13 @@ class StandardOutputTest {
   }
 
   @Test
-  void aReaderWhoHasSeenEnoughIsNoFailure() {
+  void closedPipeIsNotAnError() {
     assertThat(help(new Failing("Broken pipe"))).isEqualTo(ExitCodes.OK);
     assertThat(err.toString()).isEmpty();
   }
 
   @Test
-  void nothingStandsBehindWhatWasLost() {
+  void writesNothingAfterAnError() {
     var target = new Failing("No space left on device");
     var out = new StandardOutput(target);
 

@@ -38,7 +38,7 @@ class ThrottlerTest {
   }
 
   @Test
-  void trafficForgivesALongStall() throws InterruptedException {
+  void restartsScheduleAfterLongStall() throws InterruptedException {
     Throttler throttler = throttler(100);
     throttler.await();
     now.addAndGet(millis(3_000));
@@ -50,7 +50,7 @@ class ThrottlerTest {
   }
 
   @Test
-  void trafficCatchesUpAShortOne() throws InterruptedException {
+  void catchesUpAfterShortStall() throws InterruptedException {
     Throttler throttler = throttler(100);
     throttler.await();
     now.addAndGet(millis(500));
@@ -62,7 +62,7 @@ class ThrottlerTest {
   }
 
   @Test
-  void measuringForgivesNothing() throws InterruptedException {
+  void openLoopKeepsTheSchedule() throws InterruptedException {
     Throttler throttler = throttler(100);
     assertThat(throttler.awaitOpenLoop()).isEqualTo(5);
     now.addAndGet(millis(3_000));

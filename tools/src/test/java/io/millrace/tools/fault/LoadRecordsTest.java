@@ -13,8 +13,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 class LoadRecordsTest {
   private static final String TOPIC = "t";
 
-  private final LoadVerifier verifier = new LoadVerifier(20);
-  private final LoadRecords records = new LoadRecords("run1", TOPIC, 100);
+  private final LoadVerifier verifier = new LoadVerifier();
+  private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
 
   @BeforeEach
   void begin() {
@@ -28,8 +28,8 @@ class LoadRecordsTest {
 
   @ParameterizedTest
   @ValueSource(ints = {1, 10, 100, 5_000})
-  void aRecordComesBackAsItself(int size) {
-    var sized = new LoadRecords("run1", TOPIC, size);
+  void acceptsIntactRecord(int size) {
+    var sized = LoadRecords.ofSize(TOPIC, size);
     ProducerRecord<byte[], byte[]> sent = sized.record(7, 0);
 
     sized.verify(received(sent.key(), sent.value()), verifier);
@@ -40,10 +40,10 @@ class LoadRecordsTest {
   }
 
   @Test
-  void eachFlippedByteIsSeen() {
+  void detectsEveryFlippedByte() {
     ProducerRecord<byte[], byte[]> sent = records.record(7, 0);
     for (int i = 0; i < sent.value().length; i++) {
-      var fresh = new LoadVerifier(20);
+      var fresh = new LoadVerifier();
       fresh.startsAt(0, 0);
       fresh.send(7);
       byte[] value = sent.value().clone();
@@ -60,21 +60,21 @@ class LoadRecordsTest {
   }
 
   @Test
-  void aValueUnderTheWrongKeyIsSeen() {
-    records.verify(received("run1:8".getBytes(), records.value(7, 0)), verifier);
+  void detectsValueUnderWrongKey() {
+    records.verify(received(records.record(8, 0).key(), records.value(7, 0)), verifier);
 
     assertThat(verifier.counts().violations(Violation.CHANGED)).isEqualTo(1);
   }
 
   @Test
-  void aMissingValueIsSeen() {
-    records.verify(received("run1:7".getBytes(), null), verifier);
+  void detectsNullValue() {
+    records.verify(received(records.record(7, 0).key(), null), verifier);
 
     assertThat(verifier.counts().violations(Violation.CHANGED)).isEqualTo(1);
   }
 
   @Test
-  void recordsOfOthersArePassed() {
+  void skipsRecordsOfOtherProducers() {
     records.verify(received("other:7".getBytes(), "x".getBytes()), verifier);
     records.verify(
         new ConsumerRecord<>(TOPIC, 0, 1, 0, null, "no key".getBytes(), List.of()), verifier);

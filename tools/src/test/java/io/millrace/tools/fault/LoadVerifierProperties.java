@@ -2,6 +2,7 @@ package io.millrace.tools.fault;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.common.Outcome;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -16,8 +17,8 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
 /**
- * A verifier that can not fail is worthless: here a model of a topic is right, and then wrong in
- * one planted way, and the verifier must say exactly that.
+ * Injects one defect at a time into a model of a topic. The verifier must report exactly that
+ * defect.
  */
 class LoadVerifierProperties {
   private static final int TRIES = 300;
@@ -45,7 +46,7 @@ class LoadVerifierProperties {
 
   private record Ack(int partition, long offset) {}
 
-  /** A topic as it should be: what was sent, what each partition holds, and the receipts. */
+  /** A correct topic: the sent records, the partition logs and the acks. */
   private static final class Model {
     final int keys;
     final List<Sent> sent = new ArrayList<>();
@@ -61,7 +62,7 @@ class LoadVerifierProperties {
       long[] next = new long[keys];
       for (int i = 0; i < records; i++) {
         int key = random.nextInt(keys);
-        // Most are acknowledged, as in life.
+        // Most records are acknowledged.
         Fate fate = random.nextInt(3) > 0 ? Fate.ACKED : Fate.values()[random.nextInt(4)];
         Sent record = new Sent(key, next[key]++, fate);
         sent.add(record);
@@ -83,9 +84,9 @@ class LoadVerifierProperties {
       return sent.stream().filter(record -> record.fate() == fate).count();
     }
 
-    /** Answers and reads in any order, only that a record is sent before either. */
+    /** Sends all records, then interleaves outcomes and reads at random. */
     LoadVerifier.Counts verify(Random random) {
-      var verifier = new LoadVerifier(keys);
+      var verifier = new LoadVerifier();
       for (int partition = 0; partition < PARTITIONS; partition++) {
         verifier.startsAt(partition, START);
       }
@@ -107,7 +108,7 @@ class LoadVerifierProperties {
       }
       logs.keySet().forEach(verifier::readToEnd);
       LoadVerifier.Counts counts = verifier.counts();
-      assertThat(verifier.examples().isEmpty()).isEqualTo(counts.allViolations() == 0);
+      assertThat(verifier.examples().isEmpty()).isEqualTo(counts.violations().isEmpty());
       return counts;
     }
 
@@ -115,12 +116,12 @@ class LoadVerifierProperties {
       Ack ack = acks.get(record);
       switch (record.fate()) {
         case ACKED -> verifier.acked(record.key(), record.number(), ack.partition(), ack.offset());
-        case REJECTED -> verifier.rejected(record.key(), record.number());
-        default -> verifier.unknown(record.key(), record.number());
+        case REJECTED -> verifier.failed(record.key(), record.number(), Outcome.NOT_DONE);
+        default -> verifier.failed(record.key(), record.number(), Outcome.UNKNOWN);
       }
     }
 
-    /** A null entry is an offset that is not there. */
+    /** A null entry stands for a missing offset. */
     private List<Runnable> reads(LoadVerifier verifier, int partition, List<Sent> log) {
       List<Runnable> reads = new ArrayList<>();
       for (int i = 0; i < log.size(); i++) {
@@ -131,8 +132,8 @@ class LoadVerifierProperties {
         }
         Runnable read =
             record.key() < 0
-                ? () -> verifier.passed(partition, offset)
-                : () -> verifier.seen(record.key(), record.number(), partition, offset);
+                ? () -> verifier.skipped(partition, offset)
+                : () -> verifier.read(record.key(), record.number(), partition, offset);
         reads.add(read);
         if (rereadPartitions.contains(partition)) {
           reads.add(read);
@@ -150,7 +151,7 @@ class LoadVerifierProperties {
   }
 
   @Property(tries = TRIES)
-  void nothingIsFoundWhereNothingIsWrong(
+  void acceptsCorrectTopic(
       @ForAll Random random,
       @ForAll @IntRange(min = 1, max = MAX_KEYS) int keys,
       @ForAll @IntRange(min = 0, max = MAX_RECORDS) int records) {
@@ -178,13 +179,13 @@ class LoadVerifierProperties {
 
     LoadVerifier.Counts counts = model.verify(random);
 
-    // The last offset of a log leaves no hole behind it.
+    // There is no GAP if the lost record was the last one.
     assertThat(counts.violations(Violation.LOST)).isEqualTo(1);
     assertThat(counts.isVerified()).isFalse();
   }
 
   @Property(tries = TRIES)
-  void findsARecordWhosePlaceAnotherTook(@ForAll Random random) {
+  void findsAnOverwrittenRecord(@ForAll Random random) {
     var model = someModel(random);
     Sent lost = pick(random, model.ackedRecords());
     List<Sent> log = model.logs.get(lost.partition());
@@ -213,7 +214,7 @@ class LoadVerifierProperties {
   }
 
   @Property(tries = TRIES)
-  void findsADoubledRecord(@ForAll Random random) {
+  void findsADuplicate(@ForAll Random random) {
     var model = someModel(random);
     Sent duplicated = pick(random, model.sent.stream().filter(Sent::isStored).toList());
     model.logs.get(duplicated.partition()).add(duplicated);
@@ -237,7 +238,7 @@ class LoadVerifierProperties {
     Assume.that(!later.isEmpty());
     Sent second = later.get(0);
     Collections.swap(log, at, log.indexOf(second));
-    // The receipts agree with the places: order alone is wrong.
+    // Swap the acks too, so that only the order is wrong.
     Ack ack = model.acks.get(first);
     model.acks.put(first, model.acks.get(second));
     model.acks.put(second, ack);
@@ -248,7 +249,7 @@ class LoadVerifierProperties {
   }
 
   @Property(tries = TRIES)
-  void findsAReceiptThatNamesAnotherPlace(@ForAll Random random) {
+  void findsAnAckWithTheWrongOffset(@ForAll Random random) {
     var model = someModel(random);
     Sent record = pick(random, model.ackedRecords());
     Ack right = model.acks.get(record);
@@ -260,7 +261,7 @@ class LoadVerifierProperties {
   }
 
   @Property(tries = TRIES)
-  void findsARefusedRecordThatIsThere(@ForAll Random random) {
+  void findsARejectedRecordThatWasStored(@ForAll Random random) {
     var model = someModel(random);
     List<Sent> rejected =
         model.sent.stream().filter(record -> record.fate() == Fate.REJECTED).toList();
@@ -270,14 +271,14 @@ class LoadVerifierProperties {
 
     LoadVerifier.Counts counts = model.verify(random);
 
-    // Read before its refusal came, it is out of order as well.
+    // If it is read before the rejection arrives, it may also be out of order.
     assertThat(kinds(counts))
         .contains(Violation.RESURRECTED)
         .isSubsetOf(Violation.RESURRECTED, Violation.REORDERED);
   }
 
   @Property(tries = TRIES)
-  void findsAnOffsetThatIsHandedOutTwice(@ForAll Random random) {
+  void findsARepeatedOffset(@ForAll Random random) {
     var model = someModel(random);
     Sent any = pick(random, model.ackedRecords());
     model.rereadPartitions.add(any.partition());

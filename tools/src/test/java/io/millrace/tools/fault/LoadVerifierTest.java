@@ -3,11 +3,12 @@ package io.millrace.tools.fault;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.common.Outcome;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class LoadVerifierTest {
-  private final LoadVerifier verifier = new LoadVerifier(2);
+  private final LoadVerifier verifier = new LoadVerifier();
 
   @BeforeEach
   void begin() {
@@ -15,7 +16,7 @@ class LoadVerifierTest {
   }
 
   @Test
-  void anAcknowledgedRecordThatTheReaderHasNotReachedIsUnreadNotLost() {
+  void ackAheadOfTheReaderIsUnreadNotLost() {
     verifier.send(0);
     verifier.acked(0, 0, 0, 50);
 
@@ -25,7 +26,7 @@ class LoadVerifierTest {
   }
 
   @Test
-  void aReceiptBeyondTheEndIsLostOnceTheEndIsRead() {
+  void ackBeyondTheEndIsLost() {
     verifier.send(0);
     verifier.acked(0, 0, 0, 60);
 
@@ -33,7 +34,7 @@ class LoadVerifierTest {
 
     assertThat(verifier.counts().violations(Violation.LOST)).isEqualTo(1);
     assertThat(verifier.examples())
-        .containsExactly("LOST: key 0 record 0, receipt partition 0 offset 60");
+        .containsExactly("LOST: key 0 record 0, acked at partition 0 offset 60");
   }
 
   @Test
@@ -42,10 +43,10 @@ class LoadVerifierTest {
     verifier.send(0);
     verifier.acked(0, 0, 0, 50);
     verifier.acked(0, 1, 0, 50);
-    verifier.seen(0, 1, 0, 50);
+    verifier.read(0, 1, 0, 50);
     assertThat(verifier.counts().violations(Violation.LOST)).isEqualTo(1);
 
-    verifier.seen(0, 0, 0, 51);
+    verifier.read(0, 0, 0, 51);
 
     assertThat(verifier.counts().violations(Violation.LOST)).isZero();
     assertThat(verifier.counts().violations(Violation.REORDERED)).isEqualTo(1);
@@ -55,13 +56,13 @@ class LoadVerifierTest {
   @Test
   void anUnknownRecordMayAppearOnceAndNotTwice() {
     verifier.send(0);
-    verifier.unknown(0, 0);
-    verifier.seen(0, 0, 0, 50);
+    verifier.failed(0, 0, Outcome.UNKNOWN);
+    verifier.read(0, 0, 0, 50);
     assertThat(verifier.counts().unknownAppeared()).isEqualTo(1);
     assertThat(verifier.counts().unknownAbsent()).isZero();
     assertThat(verifier.counts().violations()).isEmpty();
 
-    verifier.seen(0, 0, 0, 51);
+    verifier.read(0, 0, 0, 51);
 
     assertThat(verifier.counts().violations(Violation.DUPLICATED)).isEqualTo(1);
   }
@@ -70,7 +71,7 @@ class LoadVerifierTest {
   void anUnknownRecordIsAbsentOnlyWhenEveryPartitionIsReadToItsEnd() {
     verifier.startsAt(1, 0);
     verifier.send(0);
-    verifier.unknown(0, 0);
+    verifier.failed(0, 0, Outcome.UNKNOWN);
     verifier.readToEnd(0);
     assertThat(verifier.counts().unknownAbsent()).isZero();
     assertThat(verifier.counts().unknownUnchecked()).isEqualTo(1);
@@ -82,27 +83,25 @@ class LoadVerifierTest {
   }
 
   @Test
-  void whatWasReadButNotToTheEndIsNotProven() {
+  void isIncompleteUntilTheEndIsRead() {
     verifier.send(0);
     verifier.acked(0, 0, 0, 50);
-    verifier.seen(0, 0, 0, 50);
+    verifier.read(0, 0, 0, 50);
     assertThat(verifier.counts().isVerified()).isFalse();
-    assertThat(LoadReport.verdict(verifier.counts(), true, "interrupted"))
+    assertThat(verifier.counts().verdict())
         .isEqualTo(
-            "COULD NOT BE CHECKED (interrupted): nothing wrong found so far; 0 acknowledged records"
-                + " not read, 0 without an answer, 0 unknown not looked for; the partitions were"
-                + " not read to their ends");
+            "INCOMPLETE: no violation so far, 0 in flight, 0 unread; the end of the topic was not reached");
 
     verifier.readToEnd(0);
 
     assertThat(verifier.counts().isVerified()).isTrue();
-    assertThat(LoadReport.verdict(verifier.counts(), true, "")).startsWith("ok: ");
+    assertThat(verifier.counts().verdict()).startsWith("ok: ");
   }
 
   @Test
   void nothingAcknowledgedProvesNothing() {
     verifier.send(0);
-    verifier.rejected(0, 0);
+    verifier.failed(0, 0, Outcome.NOT_DONE);
     verifier.readToEnd(0);
 
     assertThat(verifier.counts().violations()).isEmpty();
@@ -111,15 +110,15 @@ class LoadVerifierTest {
 
   @Test
   void aSkippedOffsetIsAGapEvenWithoutRecordsOfThisRun() {
-    verifier.passed(0, 50);
-    verifier.passed(0, 53);
+    verifier.skipped(0, 50);
+    verifier.skipped(0, 53);
 
     assertThat(verifier.counts().violations(Violation.GAP)).isEqualTo(1);
-    assertThat(verifier.examples()).containsExactly("GAP: partition 0 offsets 51 to 52");
+    assertThat(verifier.examples()).containsExactly("GAP: partition 0 offset 53, expected 51");
   }
 
   @Test
-  void changedBytesAndARefusedReaderAreViolations() {
+  void changedBytesAndReadErrorsAreViolations() {
     verifier.changed(0, 50, "key x");
     verifier.unreadable("LOG_TRUNCATED: 3 records are gone");
 
@@ -128,36 +127,23 @@ class LoadVerifierTest {
   }
 
   @Test
-  void aSecondAnswerIsADefectOfTheClient() {
+  void rejectsSecondOutcome() {
     verifier.send(1);
     verifier.acked(1, 0, 0, 50);
 
-    assertThatThrownBy(() -> verifier.unknown(1, 0))
+    assertThatThrownBy(() -> verifier.failed(1, 0, Outcome.UNKNOWN))
         .isInstanceOf(IllegalStateException.class)
-        .hasMessageContaining("second answer");
+        .hasMessageContaining("completed twice");
   }
 
   @Test
-  void memoryFollowsWhatIsUnderWay() {
-    var key = new KeyHistory();
-    var none =
-        new KeyHistory.Findings() {
-          @Override
-          public void found(Violation violation, long number, String details) {
-            throw new AssertionError(violation + " " + details);
-          }
-
-          @Override
-          public void unknownAppeared() {
-            throw new AssertionError("nothing was unknown");
-          }
-        };
-    for (int i = 0; i < 10_000; i++) {
-      long number = key.send();
-      key.acked(number, new KeyHistory.Place(0, i), none);
-      key.seen(number, new KeyHistory.Place(0, i), none);
+  void forgetsVerifiedRecords() {
+    for (int offset = 50; offset < 1_000; offset++) {
+      long number = verifier.send(0);
+      verifier.acked(0, number, 0, offset);
+      verifier.read(0, number, 0, offset);
     }
 
-    assertThat(key.openCount()).isZero();
+    assertThat(verifier.pendingCount()).isZero();
   }
 }

@@ -14,20 +14,12 @@ class SequenceRangesProperties {
   private static final int HIGHEST = 30;
 
   @Property(tries = 500)
-  void holdsWhatAPlainSetHolds(
-      @ForAll List<@IntRange(min = -HIGHEST, max = HIGHEST) Integer> steps) {
+  void behavesLikeASet(@ForAll List<@IntRange(min = 0, max = HIGHEST) Integer> steps) {
     var ranges = new SequenceRanges();
     Set<Long> plain = new HashSet<>();
-    // A negative step removes, so that ranges are split as well.
-    for (int step : steps) {
-      long number = Math.abs(step);
-      if (step < 0) {
-        ranges.remove(number);
-        plain.remove(number);
-      } else {
-        ranges.add(number);
-        plain.add(number);
-      }
+    for (long number : steps) {
+      ranges.add(number);
+      plain.add(number);
       for (long each = 0; each <= HIGHEST; each++) {
         assertThat(ranges.contains(each))
             .as("%d after %s", each, steps)
@@ -37,7 +29,7 @@ class SequenceRangesProperties {
   }
 
   @Example
-  void numbersInARowAreOneRange() {
+  void mergesConsecutiveNumbers() {
     var ranges = new SequenceRanges();
     for (long number = 0; number < 100_000; number++) {
       ranges.add(number);

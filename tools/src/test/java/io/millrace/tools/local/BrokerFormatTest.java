@@ -24,7 +24,7 @@ class BrokerFormatTest {
   }
 
   @Test
-  void makesTheDirectoryOnce() throws IOException {
+  void formatsOnlyOnce() throws IOException {
     Path data = directory.resolve("data");
     Path secret = directory.resolve("secret");
     Path config =
@@ -49,7 +49,7 @@ class BrokerFormatTest {
   }
 
   @Test
-  void takesTheSecretThatIsThere() throws IOException {
+  void keepsExistingSecret() throws IOException {
     Path secret = directory.resolve("secret");
     ClusterSecretFile.createIfMissing(secret);
     String text = Files.readString(secret);
@@ -70,7 +70,7 @@ class BrokerFormatTest {
   }
 
   @Test
-  void withoutASecretFileNothingIsMade() throws IOException {
+  void createsNothingWithoutAValidSecretFile() throws IOException {
     Path data = directory.resolve("data");
     TestTerminal.Finished rejected =
         format(
@@ -100,7 +100,7 @@ class BrokerFormatTest {
   }
 
   @Test
-  void aBrokerThatIsItsWholeClusterNeedsNoSecret() throws IOException {
+  void singleBrokerNeedsNoSecret() throws IOException {
     TestTerminal.Finished alone =
         format(
             config(
@@ -112,9 +112,8 @@ class BrokerFormatTest {
     assertThat(alone.exitCode()).as(alone.err()).isEqualTo(ExitCodes.OK);
   }
 
-  /** A directory that no start will take is in the way of the right one. */
   @Test
-  void whatTheStartWouldRefuseIsRefusedBeforeAnythingIsMade() throws IOException {
+  void validatesConfigurationBeforeCreatingFiles() throws IOException {
     Path data = directory.resolve("data");
     Path secret = directory.resolve("secret");
     String common = "data.dir=" + data + "\ncluster.secret.file=" + secret;

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Processes of a shell script that speaks as a broker does. */
+/** Uses shell scripts in place of brokers. */
 @Timeout(30)
 class BrokerProcessTest {
   @TempDir private Path directory;
@@ -39,7 +39,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void isReadyOnceItSaysSo() throws IOException, InterruptedException {
+  void isReadyAfterTheReadyLine() throws IOException, InterruptedException {
 
     start("echo starting; echo READY broker=2 listen=127.0.0.1:19999; sleep 60");
 
@@ -51,7 +51,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void theReadyLineOfAnEarlierStartDoesNotCount() throws IOException, InterruptedException {
+  void ignoresReadyLineOfEarlierStart() throws IOException, InterruptedException {
     Files.createDirectories(home.logFile(2).getParent());
     Files.writeString(home.logFile(2), "READY broker=2 listen=127.0.0.1:19999\n");
 
@@ -61,8 +61,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void aBrokerThatEndsIsReportedWithItsLastWords() throws IOException, InterruptedException {
-    // It can end before the start returns or after it.
+  void reportsWhyTheBrokerExited() throws IOException, InterruptedException {
     assertThatThrownBy(
             () -> {
               start("echo log line; echo data.dir x belongs to another cluster >&2; exit 1");
@@ -75,9 +74,9 @@ class BrokerProcessTest {
         .hasMessageContaining(home.logFile(2).toString());
   }
 
-  /** As when the command is interrupted there: no other one would find that broker. */
+  /** Otherwise an interrupted command could leave a broker that no later command finds. */
   @Test
-  void nothingBeginsBeforeThePidFileIsWritten() throws IOException {
+  void doesNotStartWithoutAPidFile() throws IOException {
     Path mark = directory.resolve("mark");
     Files.createDirectories(home.brokerDirectory(2).resolve("pid"));
 
@@ -114,7 +113,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void aPausedBrokerCanBeStopped() throws IOException, InterruptedException {
+  void stopsPausedBroker() throws IOException, InterruptedException {
     start("trap 'exit 0' TERM; while :; do sleep 0.1; done");
     broker.pause();
     await().until(() -> broker.state() == ProcessState.PAUSED);
@@ -125,7 +124,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void aStrangerWithThePidIsNeverHit() throws IOException, InterruptedException {
+  void neverSignalsAProcessThatReusedThePid() throws IOException, InterruptedException {
     Process stranger = new ProcessBuilder("sleep", "60").start();
     try {
       new ProcessIdentity(stranger.pid(), "earlier boot:1").write(home.pidFile(2));
@@ -141,7 +140,7 @@ class BrokerProcessTest {
   }
 
   @Test
-  void doesNotTakeCtrlC() throws IOException, InterruptedException {
+  void ignoresTerminalSignals() throws IOException, InterruptedException {
     start("echo READY broker=2 x; sleep 60");
     await().until(() -> broker.isReady());
 

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The files and refusals of a local cluster; no broker is started. */
+/** Tests file handling and validation, without running brokers. */
 @Timeout(60)
 class LocalClusterTest {
   @TempDir private Path directory;
@@ -68,7 +68,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void theFileKeepsWhatWasDecided() throws IOException {
+  void storesSettings() throws IOException {
     int port = freePorts(3);
     LocalCluster created =
         LocalCluster.openOrCreate(home, new LocalCluster.Settings(3, port, null, "300m", null));
@@ -82,7 +82,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void anotherShapeOfAnExistingClusterIsRefused() throws IOException {
+  void rejectsChangeOfBrokerCountOrPorts() throws IOException {
     create(3);
 
     assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(1, null)))
@@ -95,7 +95,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void heapMayChangeAndStays() throws IOException {
+  void storesChangedHeap() throws IOException {
     create(3);
 
     LocalCluster.openOrCreate(home, new LocalCluster.Settings(null, null, null, "1g", null));
@@ -105,7 +105,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void permissionForFaultsStaysUntilTakenBack() throws IOException {
+  void faultPermissionLastsUntilRevoked() throws IOException {
     assertThat(create(3).file().allowFaults()).isFalse();
 
     LocalCluster.openOrCreate(home, new LocalCluster.Settings(null, null, null, null, true));
@@ -117,7 +117,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aFileWithoutPermissionForFaultsGivesNone() throws IOException {
+  void missingAllowFaultsKeyMeansFalse() throws IOException {
     create(3);
     String text = Files.readString(home.clusterFile());
     Files.writeString(home.clusterFile(), text.replaceFirst(",\\s*\"allowFaults\": false", ""));
@@ -127,7 +127,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aPortInUseIsNamedWithTheOptionAndNothingIsMade() throws IOException {
+  void createsNothingIfAPortIsInUse() throws IOException {
     try (var taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       int port = taken.getLocalPort();
 
@@ -140,7 +140,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aPortInUseOfAnExistingClusterCanNotBeExchanged() throws IOException {
+  void doesNotStartBrokerWhosePortIsInUse() throws IOException {
     LocalCluster cluster = create(1);
     int port = cluster.file().brokers().get(0).port();
 
@@ -161,7 +161,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void theSecretIsMadeOnceAlsoForAClusterThatHadNone() throws IOException {
+  void createsTheSecretOnce() throws IOException {
     LocalCluster cluster = create(3);
     assertThat(home.secretFile()).doesNotExist();
 
@@ -175,7 +175,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aSecretIsNotReplacedUnderRunningBrokers() throws IOException {
+  void doesNotReplaceSecretWhileBrokersRun() throws IOException {
     LocalCluster cluster = create(3);
     Files.createDirectories(home.pidFile(2).getParent());
     ProcessIdentity.of(ProcessHandle.current().pid()).write(home.pidFile(2));
@@ -187,7 +187,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void anUnknownBrokerIsNamedWithThoseThatAre() throws IOException {
+  void rejectsUnknownBroker() throws IOException {
     LocalCluster cluster = create(3);
 
     assertThatThrownBy(() -> cluster.broker(7))
@@ -196,7 +196,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void withoutBrokersThatRunNobodyWaitsForAnAnswer() throws IOException {
+  void failsImmediatelyIfBrokersAreDown() throws IOException {
     LocalCluster cluster = create(3);
 
     assertThatThrownBy(() -> cluster.connect(Duration.ofSeconds(1)))
@@ -212,7 +212,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void theOnlyBrokerIsNotWiped() throws IOException {
+  void doesNotWipeTheOnlyBroker() throws IOException {
     LocalCluster cluster = create(1);
     Path votes = home.dataDirectory(1).resolve("raft/votes.a");
     Files.createDirectories(votes.getParent());
@@ -224,9 +224,9 @@ class LocalClusterTest {
     assertThat(votes).hasContent("votes");
   }
 
-  /** It would found a cluster of its own otherwise. */
+  /** As an initial voter, it would vote without its earlier log. */
   @Test
-  void aWipedBrokerComesBackAsOneThatJoins() throws IOException {
+  void wipedBrokerIsNoLongerAnInitialVoter() throws IOException {
     LocalCluster cluster = create(3);
     Path identity = home.dataDirectory(2).resolve("broker.id");
     Files.createDirectories(identity.getParent());
@@ -244,9 +244,9 @@ class LocalClusterTest {
     assertThat(file.initialVoters()).containsExactly(1, 3);
   }
 
-  /** Its pid file may be lost or damaged. */
+  /** The broker's PID file may be missing or corrupt. */
   @Test
-  void aDirectoryInUseIsNotWiped() throws IOException {
+  void doesNotWipeLockedDirectory() throws IOException {
     LocalCluster cluster = create(3);
     Files.createDirectories(home.dataDirectory(2));
 
@@ -270,9 +270,8 @@ class LocalClusterTest {
         .isEqualTo(Path.of("data").toAbsolutePath());
   }
 
-  /** A broker gives it back when it starts, and its start needs files that are written before. */
   @Test
-  void onAFullDiskTheReserveOfABrokerIsGivenBackForItsStart() throws IOException {
+  void releasesReserveToStartOnAFullDisk() throws IOException {
     LocalCluster cluster = create(1);
     Path reserve = home.dataDirectory(1).resolve(DiskSpace.RESERVE_FILE);
     Files.createDirectories(reserve.getParent());
@@ -287,9 +286,9 @@ class LocalClusterTest {
     assertThat(reserve).doesNotExist();
   }
 
-  /** A full disk is a reason to wipe, and the note that comes first needs room. */
+  /** A wipe first updates cluster.json, which needs free space. */
   @Test
-  void onAFullDiskTheReserveOfABrokerIsGivenBackForItsWipe() throws IOException {
+  void releasesReserveToWipeOnAFullDisk() throws IOException {
     LocalCluster cluster = create(3);
     Path reserve = home.dataDirectory(2).resolve(DiskSpace.RESERVE_FILE);
     Files.createDirectories(reserve.getParent());
@@ -316,7 +315,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aFileIsNoHome() throws IOException {
+  void rejectsFileAsHome() throws IOException {
     Files.writeString(home.directory(), "a letter");
 
     assertThatThrownBy(() -> create(1))
@@ -329,7 +328,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aHostThatCanNotBeLookedUpIsNamed() {
+  void rejectsUnresolvableHost() {
     assertThatThrownBy(
             () ->
                 LocalCluster.openOrCreate(
@@ -349,7 +348,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void anAddedBrokerHasAPortThatThereIs() throws IOException {
+  void validatesPortOfAddedBroker() throws IOException {
     LocalCluster cluster = create(1);
 
     for (int port : new int[] {0, -5, 65_536}) {
@@ -361,7 +360,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aHeapThatNoBrokerLivesInIsRefused() {
+  void validatesHeapSize() {
     for (String heap : List.of("0", "1k", "512", "63m", "big", "-1g", "")) {
       assertThatThrownBy(() -> new LocalCluster.Settings(null, null, null, heap, null))
           .as(heap)
@@ -374,7 +373,7 @@ class LocalClusterTest {
   }
 
   @Test
-  void aFileOfALaterVersionIsRefused() throws IOException {
+  void rejectsNewerFileVersion() throws IOException {
     create(1);
     String text = Files.readString(home.clusterFile());
     Files.writeString(home.clusterFile(), text.replace("\"version\": 1", "\"version\": 2"));

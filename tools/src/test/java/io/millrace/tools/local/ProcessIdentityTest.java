@@ -28,7 +28,7 @@ class ProcessIdentityTest {
   }
 
   @Test
-  void isRunningPausedAndGone() throws IOException, InterruptedException {
+  void tracksProcessState() throws IOException, InterruptedException {
     ProcessIdentity identity = ProcessIdentity.of(process.pid());
     assertThat(identity.state()).isEqualTo(ProcessState.RUNNING);
 
@@ -45,14 +45,14 @@ class ProcessIdentityTest {
   }
 
   @Test
-  void anotherProcessWithThePidIsAStranger() throws IOException {
+  void reusedPidCountsAsDown() throws IOException {
     var before = new ProcessIdentity(process.pid(), "an earlier boot:12345");
 
     assertThat(before.state()).isEqualTo(ProcessState.DOWN);
   }
 
   @Test
-  void survivesTheFile() throws IOException {
+  void roundTripsThroughPidFile() throws IOException {
     ProcessIdentity identity = ProcessIdentity.of(process.pid());
     var file = directory.resolve("broker-1/pid");
     assertThat(ProcessIdentity.read(file)).isEmpty();
@@ -64,7 +64,7 @@ class ProcessIdentityTest {
   }
 
   @Test
-  void aDamagedFileIsNobody() throws IOException {
+  void ignoresMalformedPidFile() throws IOException {
     Path path = directory.resolve("pid");
     for (String text : new String[] {"", "12", "x\ny\n", "-1\nstart\n"}) {
       Files.writeString(path, text);

@@ -35,7 +35,7 @@ class ConsumeRunTest {
   private static final TopicPartition P1 = new TopicPartition(TOPIC, 1);
   private static final Duration NO_LIMIT = Duration.ZERO;
 
-  /** Hands out prepared polls, then nothing. */
+  /** Returns the prepared batches, then empty ones. */
   private static final class FakeReader implements Reader<byte[], byte[]> {
     final Deque<List<ConsumerRecord<byte[], byte[]>>> polls = new ArrayDeque<>();
     final Map<TopicPartition, Long> positions = new HashMap<>(Map.of(P0, 0L, P1, 0L));
@@ -60,7 +60,7 @@ class ConsumeRunTest {
 
     @Override
     public String health() {
-      return "t-0: NOT_LEADER";
+      return "t-1: waiting to fetch\nt-0: retrying (NOT_LEADER)";
     }
 
     @Override
@@ -118,7 +118,9 @@ class ConsumeRunTest {
   }
 
   private long run(ConsumeRun.Limits limits, OutputStream target) throws IOException {
-    return run(new ConsumeRun(reader, RecordFormat.parse("value", ""), target, limits));
+    return run(
+        new ConsumeRun(
+            reader, new RecordFormat("value", "", "\n", ""), new PrintStream(target), limits));
   }
 
   private static long run(ConsumeRun run) throws IOException {
@@ -138,32 +140,34 @@ class ConsumeRunTest {
             stopping.get().stop();
           }
         };
-    stopping.set(new ConsumeRun(reader, RecordFormat.parse("value", ""), target, limits));
+    stopping.set(
+        new ConsumeRun(
+            reader, new RecordFormat("value", "", "\n", ""), new PrintStream(target), limits));
     return stopping.get();
   }
 
-  /** What follows a whole reading, as the deletion of the topic, must not follow half of one. */
+  /** A script must not mistake a partial export for a complete one. */
   @Test
-  void aStopBeforeTheEndsIsAFailure() {
+  void failsIfStoppedBeforeTheEnd() {
     var run = stoppedAtFirst(new ConsumeRun.Limits(Map.of(P0, 2L, P1, 0L), 0, NO_LIMIT));
 
     assertThatThrownBy(() -> run(run))
         .isInstanceOf(SignalException.class)
-        .hasMessage("stopped by a signal after 1 record, before the end of 1 partition");
+        .hasMessage("stopped by a signal after 1 record, before the end of the topic");
   }
 
   @Test
-  void aStopAtTheEndsIsNone() throws IOException {
+  void succeedsIfStoppedAtTheEnd() throws IOException {
     assertThat(run(stoppedAtFirst(new ConsumeRun.Limits(Map.of(P0, 1L), 0, NO_LIMIT)))).isOne();
   }
 
   @Test
-  void followingEndsWithAStop() throws IOException {
+  void followSucceedsIfStopped() throws IOException {
     assertThat(run(stoppedAtFirst(new ConsumeRun.Limits(null, 0, NO_LIMIT)))).isOne();
   }
 
   @Test
-  void endsAtTheEndsAndWritesNothingBeyond() throws IOException {
+  void printsNothingBeyondTheEndOffsets() throws IOException {
     reader.prepare(record(0, 0), record(1, 0), record(1, 1));
     reader.prepare(record(0, 1), record(0, 2), record(0, 3));
 
@@ -174,7 +178,7 @@ class ConsumeRunTest {
   }
 
   @Test
-  void anEmptyTopicEndsAtOnce() throws IOException {
+  void returnsImmediatelyForEmptyTopic() throws IOException {
     assertThat(run(new ConsumeRun.Limits(Map.of(P0, 0L, P1, 0L), 0, NO_LIMIT))).isZero();
   }
 
@@ -194,19 +198,18 @@ class ConsumeRunTest {
   }
 
   @Test
-  void anEndThatDoesNotComeIsAFailureThatSaysWhy() {
+  void timeoutBeforeTheEndReportsTheLastError() {
     reader.prepare(record(0, 0));
 
     assertThatThrownBy(
             () -> run(new ConsumeRun.Limits(Map.of(P0, 5L, P1, 0L), 0, Duration.ofMillis(50))))
         .isInstanceOf(CommandException.class)
-        .hasMessageContaining("no record for 50 ms before the end of 1 partition")
-        .hasMessageContaining("NOT_LEADER")
-        .hasMessageContaining("1 record read");
+        .hasMessageContaining("timed out after 1 record")
+        .hasMessageContaining("NOT_LEADER");
   }
 
   @Test
-  void aClosedPipeEndsTheReading() throws IOException {
+  void stopsWhenThePipeIsClosed() throws IOException {
     for (long offset = 0; offset < 100; offset++) {
       reader.prepare(record(0, offset));
     }
@@ -222,26 +225,8 @@ class ConsumeRunTest {
           }
         };
 
-    long records =
-        run(
-            new ConsumeRun.Limits(Map.of(P0, 100L), 0, Duration.ofSeconds(5)),
-            new PrintStream(closed));
+    long records = run(new ConsumeRun.Limits(Map.of(P0, 100L), 0, Duration.ofSeconds(5)), closed);
 
     assertThat(records).isLessThan(5);
-  }
-
-  @Test
-  void onlyPartitionsWithATroubleAreToldOf() {
-    assertThat(
-            ConsumeRun.troubles(
-                "t-0: position 4; broker 1 is asked since 90 ms and has nothing yet"))
-        .isEmpty();
-    assertThat(
-            ConsumeRun.troubles(
-                "t-0: position 4; waits for its turn to be fetched\n"
-                    + "t-1: position 7; asking again in 90 ms (no leader is known)\n"
-                    + "t-2: asking again (no leader is known)"))
-        .isEqualTo(
-            "t-1: position 7; asking again in 90 ms (no leader is known) (and 1 further partition)");
   }
 }

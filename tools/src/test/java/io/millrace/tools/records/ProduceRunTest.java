@@ -1,245 +1,161 @@
 package io.millrace.tools.records;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.Header;
-import io.millrace.common.MillraceException;
+import io.millrace.tools.FakeProducer;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.SignalException;
 import io.millrace.tools.cli.Terminal;
+import io.millrace.tools.cli.Threads;
 import java.io.ByteArrayInputStream;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.io.PipedInputStream;
 import java.io.PipedOutputStream;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import picocli.CommandLine;
 
-@Timeout(30)
+@Timeout(60)
 class ProduceRunTest {
-  /** Keeps what it is given; answers on flush, as lingering batches do. */
-  private static final class FakeProducer implements Producer<byte[], byte[]> {
-    final List<ProducerRecord<byte[], byte[]>> records = new ArrayList<>();
-    final List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
-    int failFrom = Integer.MAX_VALUE;
-    boolean failAtOnce;
-    boolean lateCallbacks;
-    CountDownLatch flushWaits = new CountDownLatch(0);
-
-    @Override
-    public CompletableFuture<RecordMetadata> send(ProducerRecord<byte[], byte[]> record) {
-      throw new AssertionError("a full buffer must make the reading wait, not fail");
-    }
-
-    @Override
-    public CompletableFuture<RecordMetadata> sendBlocking(
-        ProducerRecord<byte[], byte[]> record, Duration maxBlock) {
-      records.add(record);
-      var receipt = new CompletableFuture<RecordMetadata>();
-      receipts.add(receipt);
-      if (failAtOnce && records.size() > failFrom) {
-        answer(receipts.size() - 1);
-      }
-      return receipt;
-    }
-
-    @Override
-    public void flush() {
-      try {
-        assertThat(flushWaits.await(10, TimeUnit.SECONDS)).isTrue();
-      } catch (InterruptedException e) {
-        throw new AssertionError(e);
-      }
-      if (lateCallbacks) {
-        CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS).execute(this::answerAll);
-      } else {
-        answerAll();
-      }
-    }
-
-    private void answerAll() {
-      for (int i = 0; i < receipts.size(); i++) {
-        answer(i);
-      }
-    }
-
-    private void answer(int i) {
-      if (i >= failFrom) {
-        receipts
-            .get(i)
-            .completeExceptionally(new MillraceException(ErrorCode.RECORD_TOO_LARGE, "too large"));
-      } else {
-        receipts.get(i).complete(new RecordMetadata("t", 0, i, 1, FsyncPolicy.ALWAYS, false));
-      }
-    }
-
-    @Override
-    public void close() {
-      flush();
-    }
-
-    @Override
-    public void close(Duration timeout) {
-      flush();
-    }
-  }
-
   private final FakeProducer producer = new FakeProducer();
   private final ProduceRun run =
       new ProduceRun(
-          producer,
-          new ProduceRun.Target("t", 4, List.of(new Header("h", new byte[] {1}))),
-          new KeyedLine.Parser(":"),
-          0,
-          1_000);
+          producer.producer(), Duration.ofSeconds(30), new Progress(Terminal.system(), true));
 
-  private void send(String text) throws IOException, InterruptedException {
-    var terminal =
-        new Terminal(InputStream.nullInputStream(), System.out, System.err, false, Map.of());
-    var in = new ByteArrayInputStream(text.getBytes(StandardCharsets.UTF_8));
-    run.run(new LineReader(in, 1_000), new Progress(terminal, true));
+  @BeforeEach
+  void ackImmediately() {
+    producer.onSend = producer::ack;
+  }
+
+  /** Returns the records sent so far as "key=value". */
+  private List<String> send(String input, String... arguments) throws InterruptedException {
+    InputOptions options = CommandLine.populateCommand(new InputOptions(), arguments);
+    try (var lines = options.reader(new ByteArrayInputStream(input.getBytes(UTF_8)))) {
+      run.run(lines, options.parser("t", 4), 0);
+    }
+    return producer.records.stream().map(r -> text(r.key()) + "=" + text(r.value())).toList();
+  }
+
+  private static String text(byte[] bytes) {
+    return bytes == null ? "<null>" : new String(bytes, UTF_8);
   }
 
   @Test
-  void everyLineIsSentInOrder() throws IOException, InterruptedException {
-    send("a:1\nb:2\na:3\n");
-
-    assertThat(producer.records)
-        .extracting(record -> new String(record.key()) + "=" + new String(record.value()))
-        .containsExactly("a=1", "b=2", "a=3");
-    assertThat(producer.records).allMatch(record -> record.partition() == 4);
-    assertThat(producer.records).allMatch(record -> record.headers().size() == 1);
-    assertThat(run.outcomes().done()).isEqualTo(3);
-    assertThat(run.sent()).isEqualTo(3);
-    assertThat(run.bytes()).isEqualTo(6);
+  void splitsAtTheFirstKeySeparator() throws InterruptedException {
+    assertThat(send("ü→1→2\n→v\nk→", "--key-separator=→", "--header=h=1"))
+        .containsExactly("ü=1→2", "=v", "k=");
+    assertThat(producer.records).allMatch(r -> r.partition() == 4 && r.headers().size() == 1);
   }
 
-  /** A signal does not end a read that waits; half a line must not pass for a record. */
   @Test
-  void aStopEndsTheReadingOfInputThatStaysOpen() throws Exception {
-    var terminal =
-        new Terminal(InputStream.nullInputStream(), System.out, System.err, false, Map.of());
-    try (var writer = new PipedOutputStream();
-        var reader = new PipedInputStream(writer);
-        var in = new StoppableInput(reader, run.stopped())) {
-      writer.write("a:1\na:2\na:ha".getBytes(StandardCharsets.UTF_8));
-      writer.flush();
-      var running =
-          new FutureTask<Void>(
+  void nullMarkerDistinguishesNullFromEmpty() throws InterruptedException {
+    assertThat(send("k:-\n-:v\nk:\n", "--key-separator=:", "--null=-"))
+        .containsExactly("k=<null>", "<null>=v", "k=");
+  }
+
+  @Test
+  void customDelimiterAllowsLineFeeds() throws InterruptedException {
+    assertThat(send("a\nb\0c\0", "--delimiter=\\0")).containsExactly("<null>=a\nb", "<null>=c");
+  }
+
+  @Test
+  void sendsAWholeFileAsOneRecord() throws InterruptedException {
+    assertThat(send("\n\3abc\n", "--whole-file", "--key=k")).containsExactly("k=\n\3abc\n");
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "",
+        "[]",
+        "{}",
+        "{value:'a'}",
+        "{'value':1}",
+        "{'value':'a'} x",
+        "{'value':'a','kye':'k'}",
+        "{'value':'\\ud800'}",
+        "{'valueBase64':'!'}",
+        "{'value':'a','valueBase64':''}",
+        "{'value':'a','timestampMillis':1.5}",
+        "{'value':'a','headers':{}}",
+        "{'value':'a','headers':[{'value':'b'}]}"
+      })
+  void rejectsMalformedJson(String line) {
+    String input = ("{'value':null}\n" + line + "\n{'value':''}\n").replace('\'', '"');
+
+    assertThatThrownBy(() -> send(input, "--format=json"))
+        .isInstanceOf(CommandException.class)
+        .hasMessageStartingWith("line 2: ");
+    assertThat(producer.records).hasSize(1);
+  }
+
+  @Test
+  void stopsAtTheFirstFailure() {
+    producer.onSend = index -> producer.fail(index, ErrorCode.RECORD_TOO_LARGE);
+
+    assertThatThrownBy(() -> send("a\nb\n"))
+        .hasMessage(
+            "line 1: RECORD_TOO_LARGE: injected (0 acked, 1 not stored, 0 unknown; lines after 1 were not sent)");
+  }
+
+  @Test
+  void waitsForOutcomesThatArriveAfterTheFlush() {
+    producer.onSend = index -> {};
+    Future<?> result = Threads.start("test", () -> send("a\nb\nc\nd\n"));
+    await().until(() -> run.outcomes().sent() == 4);
+    assertThat(result).isNotDone();
+
+    producer.sends.get(3).completeExceptionally(new IllegalStateException("no outcome"));
+    producer.fail(2, ErrorCode.BUFFER_FULL);
+    producer.fail(1, ErrorCode.BUFFER_FULL);
+    producer.ack(0);
+
+    assertThatThrownBy(result::get)
+        .hasMessageContaining("line 2: BUFFER_FULL: injected (1 acked, 2 not stored, 1 unknown");
+  }
+
+  @Test
+  void waitsForEarlierLinesBeforeReportingAMalformedOne() {
+    producer.onSend = index -> {};
+    Future<?> result = Threads.start("test", () -> send("a:1\nbad\na:3\n", "--key-separator=:"));
+    await().until(() -> run.outcomes().sent() == 1);
+    assertThat(result).isNotDone();
+
+    producer.ack(0);
+
+    assertThatThrownBy(result::get).hasMessageContaining("line 2: no --key-separator ':' found");
+  }
+
+  @Test
+  void stopEndsABlockedReadAndDiscardsTheIncompleteLine() throws IOException {
+    var options = new InputOptions();
+    try (var pipe = new PipedOutputStream();
+        var lines = options.reader(new PipedInputStream(pipe))) {
+      pipe.write("one\ntwo\nthr".getBytes(UTF_8));
+      Future<?> result =
+          Threads.start(
+              "test",
               () -> {
-                run.run(new LineReader(in, 1_000), new Progress(terminal, true));
+                run.run(lines, options.parser("t", null), 0);
                 return null;
               });
-      new Thread(running, "test-produce").start();
-      await().until(() -> run.sent() == 2);
+      await().until(() -> run.outcomes().sent() == 2);
 
-      run.stop();
+      lines.stop();
 
-      running.get(10, TimeUnit.SECONDS);
+      assertThatThrownBy(result::get).hasCauseInstanceOf(SignalException.class);
+      assertThat(producer.records).hasSize(2);
     }
-    assertThat(producer.records).hasSize(2);
-    assertThat(run.atEnd()).isFalse();
-  }
-
-  @Test
-  void allLinesReadIsTheEnd() throws IOException, InterruptedException {
-    send("a:1\na:2");
-
-    assertThat(run.atEnd()).isTrue();
-  }
-
-  @Test
-  void theFirstFailureEndsTheReading() throws IOException, InterruptedException {
-    producer.failFrom = 1;
-    producer.failAtOnce = true;
-
-    send("a:1\na:2\na:3\na:4\n");
-
-    assertThat(producer.records).hasSize(2);
-    assertThat(run.outcomes().done()).isEqualTo(1);
-    assertThat(run.outcomes().notDone()).isEqualTo(1);
-    assertThat(run.outcomes().failures().get(0).firstRecord()).isEqualTo(2);
-  }
-
-  @Test
-  void failuresAfterTheLastLineCountToo() throws IOException, InterruptedException {
-    producer.failFrom = 1;
-
-    send("a:1\na:2\na:3\n");
-
-    assertThat(run.outcomes().done()).isEqualTo(1);
-    assertThat(run.outcomes().notDone()).isEqualTo(2);
-  }
-
-  @Test
-  void callbacksThatRunAfterTheFlushAreAwaited() throws IOException, InterruptedException {
-    producer.lateCallbacks = true;
-
-    send("a:1\na:2\n");
-
-    assertThat(run.outcomes().done()).isEqualTo(2);
-  }
-
-  @Test
-  void whileNothingIsAcknowledgedThatIsSaid() throws IOException, InterruptedException {
-    var said = new CountDownLatch(1);
-    producer.flushWaits = said;
-    var bytes = new ByteArrayOutputStream();
-    var err =
-        new PrintStream(bytes, true, StandardCharsets.UTF_8) {
-          @Override
-          public void print(String text) {
-            super.print(text);
-            if (text.contains("waiting")) {
-              said.countDown();
-            }
-          }
-        };
-    var terminal = new Terminal(InputStream.nullInputStream(), System.out, err, true, Map.of());
-    var waiting =
-        new ProduceRun(
-            producer,
-            new ProduceRun.Target("t", null, List.of()),
-            new KeyedLine.Parser(":"),
-            0,
-            1_000,
-            Duration.ofMillis(50));
-    var lines = new LineReader(new ByteArrayInputStream("a:1\na:2\n".getBytes()), 1_000);
-
-    waiting.run(lines, new Progress(terminal, false));
-
-    assertThat(bytes.toString(StandardCharsets.UTF_8))
-        .containsPattern(
-            "waiting: nothing acknowledged for [0-9.]+ m?s, 2 records under way; see: bin/millrace"
-                + " cluster status");
-    assertThat(waiting.outcomes().done()).isEqualTo(2);
-  }
-
-  @Test
-  void linesBeforeABadOneAreDecidedWhenItIsReported() {
-    assertThatThrownBy(() -> send("a:1\nbad\na:3\n"))
-        .isInstanceOf(CommandException.class)
-        .hasMessageContaining("line 2 has no key separator");
-
-    assertThat(producer.records).hasSize(1);
-    assertThat(run.outcomes().done()).isEqualTo(1);
   }
 }

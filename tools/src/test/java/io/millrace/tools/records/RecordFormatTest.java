@@ -28,7 +28,7 @@ class RecordFormatTest {
   private static byte[] written(String format, ConsumerRecord<byte[], byte[]> record)
       throws IOException {
     var out = new ByteArrayOutputStream();
-    RecordFormat.parse(format, "\t").write(record, out);
+    new RecordFormat(format, "\t", "\n", "").write(record, out);
     return out.toByteArray();
   }
 
@@ -45,7 +45,7 @@ class RecordFormatTest {
   }
 
   @Test
-  void bytesThatAreNotTextAreWrittenAsTheyAre() throws IOException {
+  void writesBinaryValuesUnchanged() throws IOException {
     assertThat(written("value", record(null, NOT_TEXT)))
         .containsExactly(NOT_TEXT[0], NOT_TEXT[1], '\n');
   }
@@ -77,15 +77,15 @@ class RecordFormatTest {
   }
 
   @Test
-  void whatIsNotKnownIsRefusedWithTheForms() {
-    assertThatThrownBy(() -> RecordFormat.parse("values", "\t"))
+  void rejectsUnknownFormat() {
+    assertThatThrownBy(() -> new RecordFormat("values", "\t", "\n", ""))
         .isInstanceOf(UsageException.class)
         .hasMessageContaining("--format 'values' is not value, key-value, json");
-    assertThatThrownBy(() -> RecordFormat.parse("%q", "\t"))
+    assertThatThrownBy(() -> new RecordFormat("%q", "\t", "\n", ""))
         .isInstanceOf(UsageException.class)
-        .hasMessageContaining("%q is not known");
-    assertThatThrownBy(() -> RecordFormat.parse("%k %", "\t"))
+        .hasMessageContaining("unknown placeholder '%q'");
+    assertThatThrownBy(() -> new RecordFormat("%k %", "\t", "\n", ""))
         .isInstanceOf(UsageException.class)
-        .hasMessageContaining("ends with a single %");
+        .hasMessageContaining("unknown placeholder '%'");
   }
 }

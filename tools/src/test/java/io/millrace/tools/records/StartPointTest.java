@@ -3,6 +3,7 @@ package io.millrace.tools.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.tools.cli.UsageException;
 import java.time.ZoneId;
 import org.junit.jupiter.api.Test;
@@ -17,17 +18,21 @@ class StartPointTest {
   }
 
   @Test
-  void everyForm() {
-    assertThat(parse("earliest")).isEqualTo(new StartPoint.Earliest());
-    assertThat(parse("LATEST")).isEqualTo(new StartPoint.Latest());
-    assertThat(parse("0")).isEqualTo(new StartPoint.AtOffset(0));
-    assertThat(parse("123456789012")).isEqualTo(new StartPoint.AtOffset(123_456_789_012L));
-    assertThat(parse("@1700000000123")).isEqualTo(new StartPoint.AtTime(1_700_000_000_123L));
-    assertThat(parse("2026-01-31T08:00:00Z")).isEqualTo(new StartPoint.AtTime(1_769_846_400_000L));
+  void parsesAllFormats() {
+    assertThat(parse("earliest")).isEqualTo(new StartPoint(OffsetSpec.earliest(), null));
+    assertThat(parse("LATEST")).isEqualTo(new StartPoint(OffsetSpec.latest(), null));
+    assertThat(parse("0")).isEqualTo(new StartPoint(null, 0L));
+    assertThat(parse("123456789012")).isEqualTo(new StartPoint(null, 123_456_789_012L));
+    assertThat(parse("@1700000000123"))
+        .isEqualTo(new StartPoint(OffsetSpec.atTime(1_700_000_000_123L), null));
+    assertThat(parse("2026-01-31T08:00:00Z"))
+        .isEqualTo(new StartPoint(OffsetSpec.atTime(1_769_846_400_000L), null));
     assertThat(parse("2026-01-31T08:00:00.250+01:00"))
-        .isEqualTo(new StartPoint.AtTime(1_769_842_800_250L));
-    assertThat(parse("2026-01-31T08:00")).isEqualTo(new StartPoint.AtTime(1_769_842_800_000L));
-    assertThat(parse("2026-01-31")).isEqualTo(new StartPoint.AtTime(1_769_814_000_000L));
+        .isEqualTo(new StartPoint(OffsetSpec.atTime(1_769_842_800_250L), null));
+    assertThat(parse("2026-01-31T08:00"))
+        .isEqualTo(new StartPoint(OffsetSpec.atTime(1_769_842_800_000L), null));
+    assertThat(parse("2026-01-31"))
+        .isEqualTo(new StartPoint(OffsetSpec.atTime(1_769_814_000_000L), null));
   }
 
   @ParameterizedTest
@@ -43,7 +48,7 @@ class StartPointTest {
         "T08:00",
         "12345678901234567890"
       })
-  void everythingElseIsRefusedWithTheForms(String text) {
+  void rejectsMalformedValues(String text) {
     assertThatThrownBy(() -> parse(text))
         .isInstanceOf(UsageException.class)
         .hasMessageContaining("--from '" + text + "' is not earliest, latest, an offset");

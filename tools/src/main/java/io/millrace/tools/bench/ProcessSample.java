@@ -1,0 +1,90 @@
+package io.millrace.tools.bench;
+
+import io.millrace.tools.cli.CommandException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * The resource counters of a process, read from {@code /proc}; see proc(5). Linux only.
+ *
+ * @param nanos the {@link System#nanoTime} of the sample
+ * @param threadStatus the contents of each thread's status file
+ */
+record ProcessSample(
+    long nanos,
+    double cpuSeconds,
+    long rssKib,
+    long diskWriteBytes,
+    Map<Path, String> threadStatus) {
+  /** USER_HZ, which is 100 on all platforms that Java supports. */
+  private static final double TICKS_PER_SECOND = 100;
+
+  // Indexes of the fields that follow the command name in the stat file.
+  private static final int USER_TICKS = 11;
+  private static final int SYSTEM_TICKS = 12;
+
+  /** Samples the process whose {@code /proc/PID} directory is given. */
+  static ProcessSample take(Path process, long nanos) throws IOException {
+    String stat = Files.readString(process.resolve("stat"));
+    String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" +");
+    long ticks = Long.parseLong(fields[USER_TICKS]) + Long.parseLong(fields[SYSTEM_TICKS]);
+    long rssKib = field(Files.readString(process.resolve("status")), "VmRSS");
+    long written = field(Files.readString(process.resolve("io")), "write_bytes");
+    return new ProcessSample(nanos, ticks / TICKS_PER_SECOND, rssKib, written, threads(process));
+  }
+
+  private static Map<Path, String> threads(Path process) throws IOException {
+    var statuses = new HashMap<Path, String>();
+    try (var threads = Files.newDirectoryStream(process.resolve("task"))) {
+      for (Path thread : threads) {
+        try {
+          statuses.put(thread, Files.readString(thread.resolve("status")));
+        } catch (IOException e) {
+          // A thread may exit after it was listed.
+          if (Files.exists(thread.resolve("status"))) {
+            throw e;
+          }
+        }
+      }
+    }
+    return statuses;
+  }
+
+  private static long field(String text, String name) {
+    Matcher matcher = Pattern.compile("(?m)^" + name + ":\\s*(\\d+)").matcher(text);
+    if (!matcher.find()) {
+      throw new CommandException("cannot read %s from /proc", name);
+    }
+    return Long.parseLong(matcher.group(1));
+  }
+
+  /** Returns the resource usage since an earlier sample. CPU is in percent of one core. */
+  Map<String, Object> usageSince(ProcessSample earlier) {
+    double seconds = (nanos - earlier.nanos) / 1e9;
+    var usage = new LinkedHashMap<String, Object>();
+    usage.put("seconds", seconds);
+    usage.put("cpuPercent", 100 * (cpuSeconds - earlier.cpuSeconds) / seconds);
+    usage.put("threads", threadStatus.size());
+    usage.put("rssMib", rssKib / 1024.0);
+    usage.put("waitsPerSecond", increase(earlier, "voluntary_ctxt_switches") / seconds);
+    usage.put("preemptionsPerSecond", increase(earlier, "nonvoluntary_ctxt_switches") / seconds);
+    usage.put("diskWriteKib", (diskWriteBytes - earlier.diskWriteBytes) / 1024);
+    return usage;
+  }
+
+  /** Sums the increase of a counter over the threads that are still alive. */
+  private long increase(ProcessSample earlier, String counter) {
+    long sum = 0;
+    for (var thread : threadStatus.entrySet()) {
+      String before = earlier.threadStatus.get(thread.getKey());
+      sum += field(thread.getValue(), counter) - (before == null ? 0 : field(before, counter));
+    }
+    return sum;
+  }
+}

@@ -1,0 +1,117 @@
+package io.millrace.tools.fault;
+
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.RecordMetadata;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.Threads;
+import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.records.Outcomes;
+import java.time.Duration;
+import java.util.concurrent.Future;
+import java.util.function.BooleanSupplier;
+
+/**
+ * Sends {@link LoadRecords} at a constant rate on a background thread, cycling through the keys. It
+ * keeps going through broker failures and reports each outcome to a {@link LoadVerifier}.
+ *
+ * <p>One thread controls the workload; any thread may read its results. It owns the producer.
+ */
+public final class Workload implements AutoCloseable {
+  private static final Duration CALLBACK_TIMEOUT = Duration.ofMillis(500);
+
+  /**
+   * The amount of traffic.
+   *
+   * @param rate records per second, or 0 for no limit
+   * @param maxBlock how long a send may wait for buffer space before it fails
+   */
+  public record Plan(int keys, double rate, long maxRecords, Duration maxBlock) {}
+
+  /** Called on the client's callback thread, with {@link System#nanoTime} readings. */
+  public interface AckListener {
+    AckListener NONE = (ack, sentNanos, ackNanos) -> {};
+
+    void onAck(RecordMetadata ack, long sentNanos, long ackNanos);
+  }
+
+  private final Producer<byte[], byte[]> producer;
+  private final LoadRecords records;
+  private final LoadVerifier verifier;
+  private final AckRecorder acks = new AckRecorder();
+  private final Outcomes outcomes = new Outcomes();
+  private Future<Void> sender;
+  private volatile boolean stopped;
+
+  public Workload(Producer<byte[], byte[]> producer, LoadRecords records, LoadVerifier verifier) {
+    this.producer = producer;
+    this.records = records;
+    this.verifier = verifier;
+  }
+
+  public void start(Plan plan, AckListener listener) {
+    sender = Threads.start("millrace-workload", () -> sendAll(plan, listener));
+  }
+
+  private Void sendAll(Plan plan, AckListener listener) throws InterruptedException {
+    var throttler = new Throttler(plan.rate());
+    for (long i = 0; i < plan.maxRecords() && !stopped; i++) {
+      send((int) (i % plan.keys()), plan.maxBlock(), listener);
+      throttler.await();
+    }
+    acks.stillWaiting(System.nanoTime());
+    producer.flush();
+    return null;
+  }
+
+  private void send(int key, Duration maxBlock, AckListener listener) throws InterruptedException {
+    long number = verifier.send(key);
+    long sentNanos = System.nanoTime();
+    outcomes.track(
+        producer.sendBlocking(records.record(key, number), maxBlock),
+        (ack, error) -> {
+          long now = System.nanoTime();
+          if (error == null) {
+            acks.acked(ack.partition(), sentNanos, now);
+            verifier.acked(key, number, ack.partition(), ack.offset());
+            listener.onAck(ack, sentNanos, now);
+          } else {
+            acks.stillWaiting(now);
+            verifier.failed(key, number, Outcomes.outcomeOf(error));
+          }
+        });
+  }
+
+  /** Returns whether the sending thread has finished or failed. */
+  public boolean isDone() {
+    return sender.isDone();
+  }
+
+  /**
+   * Stops sending and waits for the outstanding outcomes. On timeout or cancellation it closes the
+   * producer, which fails the remaining records.
+   */
+  public void finish(Duration timeout, BooleanSupplier cancelled) throws InterruptedException {
+    stopped = true;
+    Waits.until(timeout, () -> (isDone() && outcomes.inFlight() == 0) || cancelled.getAsBoolean());
+    if (isDone()) {
+      Calls.await(sender, Duration.ZERO);
+    }
+    close();
+    Waits.until(CALLBACK_TIMEOUT, () -> isDone() && outcomes.inFlight() == 0);
+  }
+
+  public AckRecorder acks() {
+    return acks;
+  }
+
+  public Outcomes outcomes() {
+    return outcomes;
+  }
+
+  @Override
+  public void close() {
+    stopped = true;
+    producer.close(Duration.ZERO);
+  }
+}

@@ -1,0 +1,33 @@
+package io.millrace.tools.records;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletionException;
+import java.util.stream.Collectors;
+
+/** Blocking offset lookups. */
+public final class Offsets {
+  private Offsets() {}
+
+  public static List<TopicPartition> partitions(TopicDescription topic) {
+    return topic.partitions().stream()
+        .map(partition -> new TopicPartition(topic.name(), partition.partition()))
+        .toList();
+  }
+
+  /** Looks up an offset in each partition, within the client's request timeout. */
+  public static Map<TopicPartition, Long> list(
+      MillraceClient client, List<TopicPartition> partitions, OffsetSpec spec) {
+    try {
+      return client.admin().listOffsets(partitions, spec).join().entrySet().stream()
+          .collect(Collectors.toMap(Map.Entry::getKey, entry -> entry.getValue().offset()));
+    } catch (CompletionException e) {
+      throw e.getCause() instanceof MillraceException cause ? cause : e;
+    }
+  }
+}
