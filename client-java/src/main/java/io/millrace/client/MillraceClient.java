@@ -259,17 +259,14 @@ public final class MillraceClient implements AutoCloseable {
       return;
     }
     Deadline deadline = Deadline.after(timeoutMillis);
-    for (GroupMember consumer : consumers) {
-
-      consumer.close(Duration.ofMillis(deadline.remainingMillis()));
+    try {
+      consumers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
+      producers.forEach(producer -> producer.close(Duration.ofMillis(deadline.remainingMillis())));
+      readers.forEach(Reader::close);
+    } finally {
+      context.close();
+      closeDone.countDown();
     }
-    for (Producer<?, ?> producer : producers) {
-
-      producer.close(Duration.ofMillis(deadline.remainingMillis()));
-    }
-    readers.forEach(Reader::close);
-    context.close();
-    closeDone.countDown();
   }
 
   private void awaitOtherClose(long timeoutMillis) {

@@ -419,9 +419,7 @@ class ClientTest {
       assertThat(failure(admin.createTopic(TopicSpec.of("t", 1, 1))).code())
           .isEqualTo(ErrorCode.TOPIC_EXISTS);
       assertThat(failure(admin.describeTopic("nosuch"))).isInstanceOf(UnknownTopicException.class);
-      assertThatThrownBy(ClusterOperations.of(admin).brokerStatus(9)::join)
-          .cause()
-          .isInstanceOf(IllegalArgumentException.class)
+      assertThat(failure(ClusterOperations.of(admin).brokerStatus(9)))
           .hasMessageContainingAll("9", "[1, 2, 3]");
       assertThatThrownBy(() -> admin.describeTopic("bad name"))
           .isInstanceOf(IllegalArgumentException.class);

@@ -9,6 +9,8 @@ import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -200,7 +202,9 @@ public final class ClusterOperations {
 
   private static BrokerAddress address(ClusterView view, int id) {
     if (view.broker(id) == null) {
-      throw new IllegalArgumentException(
+      // Not necessarily misuse: the broker may still be registering.
+      throw new MillraceException(
+          ErrorCode.UNREACHABLE,
           "no broker has id " + id + "; the ids are " + new TreeSet<>(view.brokers().keySet()));
     }
     return view.broker(id);

@@ -247,10 +247,6 @@ final class SequenceState {
     return producerId;
   }
 
-  int inFlight() {
-    return inFlight;
-  }
-
   boolean idle() {
     return unresolved.isEmpty();
   }
