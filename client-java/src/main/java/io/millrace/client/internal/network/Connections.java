@@ -134,10 +134,6 @@ public final class Connections {
     writableListeners.remove(listener);
   }
 
-  public EventLoop timer() {
-    return loop;
-  }
-
   /** Like {@link #execute(Runnable)}, after a delay. */
   public void schedule(Runnable task, long delayNanos) {
     execute(() -> loop.schedule(() -> errors.run(task), delayNanos, TimeUnit.NANOSECONDS));
