@@ -84,13 +84,13 @@ class ClientTest {
   @Test
   void producesAndReadsBack() {
     try (MillraceClient client = connect()) {
-      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       try (Producer<byte[], byte[]> producer = client.producer()) {
         for (int i = 0; i < 10_000; i++) {
-          receipts.add(producer.send(keyed("t", "k" + i % 100, "v" + i)));
+          acks.add(producer.send(keyed("t", "k" + i % 100, "v" + i)));
         }
       }
-      assertThat(receipts).allMatch(CompletableFuture::isDone);
+      assertThat(acks).allMatch(CompletableFuture::isDone);
       Reader<byte[], byte[]> reader = client.reader();
       reader.assignAll("t");
       assertThat(read(reader, 10_000)).hasSize(10_000);
@@ -318,11 +318,11 @@ class ClientTest {
   void adminManagesTopicsAndListsOffsets() {
     try (MillraceClient client = connect()) {
       Admin admin = client.admin();
-      TopicDescription made = get(admin.createTopic(TopicSpec.of("orders", 4, 3)));
-      assertThat(made.name()).isEqualTo("orders");
-      assertThat(made.partitions()).hasSize(4);
+      TopicDescription created = get(admin.createTopic(TopicSpec.of("orders", 4, 3)));
+      assertThat(created.name()).isEqualTo("orders");
+      assertThat(created.partitions()).hasSize(4);
       assertThat(get(admin.listTopics())).containsExactly("orders", "t");
-      assertThat(get(admin.describeTopic("orders")).id()).isEqualTo(made.id());
+      assertThat(get(admin.describeTopic("orders")).id()).isEqualTo(created.id());
       ClusterDescription described = get(admin.describeCluster());
       assertThat(described.clusterId()).isEqualTo("fake");
       assertThat(described.brokers())
@@ -348,11 +348,11 @@ class ClientTest {
       assertThat(index).isPositive();
       cluster.metadataIndex(index - 1);
 
-      MetadataResponse answer = get(ClusterOperations.of(client.admin()).brokerMetadata(2));
+      MetadataResponse response = get(ClusterOperations.of(client.admin()).brokerMetadata(2));
 
-      assertThat(answer.getRespondingBroker()).isEqualTo(2);
-      assertThat(answer.getContext().getMetadataIndex()).isEqualTo(index - 1);
-      assertThat(answer.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
+      assertThat(response.getRespondingBroker()).isEqualTo(2);
+      assertThat(response.getContext().getMetadataIndex()).isEqualTo(index - 1);
+      assertThat(response.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
       assertThat(client.context().metadata().view().index()).isEqualTo(index);
       // A lagging broker would reject a request that carried the client's metadata index.
       assertThat(cluster.seen(ApiKind.METADATA))

@@ -31,60 +31,60 @@ class ConfigTest {
     return IntStream.range(0, count).mapToObj(i -> "t" + i).toArray(String[]::new);
   }
 
-  private static Arguments refused(ThrowingCallable call, String... texts) {
+  private static Arguments rejected(ThrowingCallable call, String... texts) {
     return Arguments.of(call, List.of(texts));
   }
 
   static Stream<Arguments> badSettings() {
     return Stream.of(
-        refused(() -> ClientConfig.of(List.of()), "bootstrap", "host:port"),
-        refused(() -> ClientConfig.builder("localhost:1").clientId(" ").build(), "clientId"),
-        refused(
+        rejected(() -> ClientConfig.of(List.of()), "bootstrap", "host:port"),
+        rejected(() -> ClientConfig.builder("localhost:1").clientId(" ").build(), "clientId"),
+        rejected(
             () -> ClientConfig.builder("localhost:1").requestTimeout(Duration.ZERO).build(),
             "requestTimeout is 0",
             "1 to 2147483647 ms"),
-        refused(
+        rejected(
             () ->
                 ClientConfig.builder("localhost:1")
                     .reconnectBackoffMax(Duration.ofMillis(10))
                     .build(),
             "reconnectBackoffMax is 10"),
-        refused(
+        rejected(
             () -> ClientConfig.builder("localhost:1").maxFrameBytes(5).build(),
             "maxFrameBytes is 5"),
-        refused(
+        rejected(
             () -> ProducerConfig.builder().maxInFlightPerPartition(6).build(), "is 6", "1 to 5"),
-        refused(() -> ProducerConfig.builder().batchBytes(10).build(), "batchBytes is 10", "256"),
-        refused(
+        rejected(() -> ProducerConfig.builder().batchBytes(10).build(), "batchBytes is 10", "256"),
+        rejected(
             () -> ProducerConfig.builder().bufferBytes(100).build(),
             "bufferBytes is 100",
             "131072"),
-        refused(
+        rejected(
             () -> ProducerConfig.builder().linger(Duration.ofMillis(-1)).build(), "linger is -1"),
-        refused(() -> ProducerConfig.builder().compression(null).build(), "compression is null"),
-        refused(
+        rejected(() -> ProducerConfig.builder().compression(null).build(), "compression is null"),
+        rejected(
             () -> ProducerConfig.builder().deliveryTimeout(Duration.ZERO).build(),
             "deliveryTimeout is 0"),
-        refused(
+        rejected(
             () -> ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(86400)).build(),
             "deliveryTimeout is 86400000",
             "1 to 43200000"),
-        refused(() -> Prefetch.of(0), "prefetch records is 0"),
-        refused(
+        rejected(() -> Prefetch.of(0), "prefetch records is 0"),
+        rejected(
             () -> Prefetch.of(1_000).withMaxPollRecords(2_000),
             "maxPollRecords is 2000",
             "1 to 1000"),
-        refused(() -> ReaderConfig.builder().minBytes(1 << 30).build(), "minBytes"),
-        refused(
+        rejected(() -> ReaderConfig.builder().minBytes(1 << 30).build(), "minBytes"),
+        rejected(
             () -> ReaderConfig.builder().dataLossPolicy(null).build(), "dataLossPolicy is null"),
-        refused(() -> ConsumerConfig.builder("g").build(), "number of topics and patterns is 0"),
-        refused(() -> ConsumerConfig.builder("g", names(500)).build(), "500", "499", "pattern"),
-        refused(
+        rejected(() -> ConsumerConfig.builder("g").build(), "number of topics and patterns is 0"),
+        rejected(() -> ConsumerConfig.builder("g", names(500)).build(), "500", "499", "pattern"),
+        rejected(
             () -> ConsumerConfig.builder("g", "x".repeat(240)).build(), "too long together", "239"),
-        refused(() -> TopicSpec.of("a/b", 1, 1), "a/b", "'/'"),
-        refused(() -> new TopicPartition("a", -1), "partition is -1"),
-        refused(() -> TopicSpec.of("x".repeat(250), 1, 1), "250", "249"),
-        refused(() -> TopicSpec.of("..", 1, 1), "reserved"));
+        rejected(() -> TopicSpec.of("a/b", 1, 1), "a/b", "'/'"),
+        rejected(() -> new TopicPartition("a", -1), "partition is -1"),
+        rejected(() -> TopicSpec.of("x".repeat(250), 1, 1), "250", "249"),
+        rejected(() -> TopicSpec.of("..", 1, 1), "reserved"));
   }
 
   @Test

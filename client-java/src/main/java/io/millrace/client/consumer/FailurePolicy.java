@@ -176,7 +176,7 @@ public final class FailurePolicy {
      * @param perSecond retries earned every second. Default: 10.
      */
     public Builder retryBudget(double perSuccess, double perSecond) {
-      Checks.share("perSuccess", perSuccess);
+      Checks.fraction("perSuccess", perSuccess);
       Checks.notNegative("perSecond", perSecond);
       this.retriesPerSuccess = perSuccess;
       this.retriesPerSecond = perSecond;

@@ -180,7 +180,7 @@ final class FakeClaims {
   }
 
   /** Returns an error unless the fetch comes from the partition's owner. */
-  ErrorInfo refusal(String group, ByteString topicId, int partition, long claimEpoch) {
+  ErrorInfo rejection(String group, ByteString topicId, int partition, long claimEpoch) {
     if (group.isEmpty()) {
       return null;
     }

@@ -73,14 +73,14 @@ final class FakeFetches {
       FetchResult.Builder result =
           result(requested).setDeliverUpTo(groupState.get(response.getResultsCount()));
       FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
-      ErrorInfo refusal =
-          cluster.claims.refusal(
+      ErrorInfo rejection =
+          cluster.claims.rejection(
               request.getGroup(),
               requested.getTopicId(),
               requested.getPartition(),
               requested.getClaimEpoch());
-      if (refusal != null && p != null && p.leader == broker.id) {
-        result.setError(refusal);
+      if (rejection != null && p != null && p.leader == broker.id) {
+        result.setError(rejection);
         error = true;
       } else if (!check(broker, p, request.getGroup(), requested, result)) {
         error = true;

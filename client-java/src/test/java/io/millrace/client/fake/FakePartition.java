@@ -61,9 +61,9 @@ public final class FakePartition {
     if (decision.duplicate() != null) {
       return result(decision.duplicate().baseOffset(), true);
     }
-    if (decision.refusal() != null) {
+    if (decision.rejection() != null) {
       producers.rejected(header);
-      return error(Errors.info(decision.refusal(), ""));
+      return error(Errors.info(decision.rejection(), ""));
     }
     ByteBuffer stored = ByteBuffer.allocate(batch.remaining());
     stored.put(batch.duplicate()).flip();

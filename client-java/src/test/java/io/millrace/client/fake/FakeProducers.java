@@ -13,7 +13,7 @@ final class FakeProducers {
   record Stored(int firstSequence, int lastSequence, long baseOffset) {}
 
   /** The original position of a duplicate, or an error. Both are null if the batch is accepted. */
-  record Decision(Stored duplicate, ErrorCode refusal) {
+  record Decision(Stored duplicate, ErrorCode rejection) {
     static final Decision ACCEPT = new Decision(null, null);
 
     static Decision reject(ErrorCode code) {

@@ -43,7 +43,7 @@ import net.jqwik.api.lifecycle.BeforeContainer;
 class ProducerProperties {
 
   private static final int PARTITIONS = 2;
-  private static final int MOST_DELAY_MILLIS = 120;
+  private static final int MAX_DELAY_MILLIS = 120;
   private static final AtomicInteger TOPICS = new AtomicInteger();
   private static final String FILLER = "x".repeat(120);
 
@@ -60,7 +60,7 @@ class ProducerProperties {
   }
 
   /** The fault for one produce request. MOVE also changes the leader. */
-  private enum Trouble {
+  private enum FaultType {
     NONE,
     DROP_BEFORE,
     DROP_AFTER,
@@ -69,7 +69,7 @@ class ProducerProperties {
     NO_LEADER_FOR_A_WHILE,
     THROTTLED,
     LATE,
-    LATE_ANSWER,
+    LATE_RESPONSE,
     SILENT_AFTER,
     OUTCOME_UNKNOWN_STORED,
     OUTCOME_UNKNOWN_NOT_STORED,
@@ -77,17 +77,17 @@ class ProducerProperties {
   }
 
   @Provide
-  Arbitrary<List<Trouble>> troubles() {
-    return Arbitraries.of(Trouble.class).list().ofMinSize(1).ofMaxSize(25);
+  Arbitrary<List<FaultType>> faults() {
+    return Arbitraries.of(FaultType.class).list().ofMinSize(1).ofMaxSize(25);
   }
 
   @Property(tries = 40, shrinking = ShrinkingMode.BOUNDED)
   void everythingArrivesOnceAndInOrder(
-      @ForAll("troubles") List<Trouble> troubles,
+      @ForAll("troubles") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {
-    Run run = new Run(troubles, 30_000, recordsPerBatch);
+    Run run = new Run(faults, 30_000, recordsPerBatch);
     run.send(records);
     run.check();
     assertThat(run.failures).isEmpty();
@@ -96,36 +96,36 @@ class ProducerProperties {
   /** The short delivery timeout makes some records fail as UNKNOWN or NOT_DONE. */
   @Property(tries = 40, shrinking = ShrinkingMode.BOUNDED)
   void reportedOutcomesMatchTheLog(
-      @ForAll("troubles") List<Trouble> troubles,
+      @ForAll("troubles") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {
-    Run run = new Run(troubles, 100, recordsPerBatch);
+    Run run = new Run(faults, 100, recordsPerBatch);
     run.send(records);
     run.check();
   }
 
   private static final class Run {
     private final String topic = "t" + TOPICS.incrementAndGet();
-    private final List<Trouble> troubles;
+    private final List<FaultType> faults;
     private final int deliveryTimeoutMillis;
     private final int recordsPerBatch;
     private final AtomicInteger request = new AtomicInteger();
     private final List<CompletableFuture<RecordMetadata>> futures = new ArrayList<>();
     final Map<Integer, MillraceException> failures = new HashMap<>();
 
-    Run(List<Trouble> troubles, int deliveryTimeoutMillis, int recordsPerBatch) {
-      this.troubles = troubles;
+    Run(List<FaultType> faults, int deliveryTimeoutMillis, int recordsPerBatch) {
+      this.faults = faults;
       this.deliveryTimeoutMillis = deliveryTimeoutMillis;
       this.recordsPerBatch = recordsPerBatch;
     }
 
     private Fault fault() {
       int n = request.getAndIncrement();
-      if (n >= troubles.size()) {
+      if (n >= faults.size()) {
         return Fault.NONE;
       }
-      switch (troubles.get(n)) {
+      switch (faults.get(n)) {
         case MOVE -> {
           for (int p = 0; p < PARTITIONS; p++) {
             cluster.moveLeader(topic, p, 1 + (n + p) % 3);
@@ -142,19 +142,19 @@ class ProducerProperties {
           return Fault.NONE;
         }
         default -> {
-          return simple(troubles.get(n), n);
+          return simple(faults.get(n), n);
         }
       }
     }
 
-    private Fault simple(Trouble trouble, int n) {
-      return switch (trouble) {
+    private Fault simple(FaultType type, int n) {
+      return switch (type) {
         case DROP_BEFORE -> new Fault.Drop(false);
         case DROP_AFTER -> new Fault.Drop(true);
         case NOT_LEADER -> Fault.rejectEach(ErrorCode.NOT_LEADER);
         case THROTTLED -> new Fault.RejectEach(Errors.info(ErrorCode.THROTTLED, ""), n % 20);
-        case LATE -> new Fault.Delay(20 + n * 7 % (MOST_DELAY_MILLIS - 20), true);
-        case LATE_ANSWER -> new Fault.Delay(20 + n * 7 % (MOST_DELAY_MILLIS - 20), false);
+        case LATE -> new Fault.Delay(20 + n * 7 % (MAX_DELAY_MILLIS - 20), true);
+        case LATE_RESPONSE -> new Fault.Delay(20 + n * 7 % (MAX_DELAY_MILLIS - 20), false);
         case SILENT_AFTER -> new Fault.Silence(true);
         case OUTCOME_UNKNOWN_STORED ->
             new Fault.ApplyThenFail(Errors.info(ErrorCode.OUTCOME_UNKNOWN, ""));
@@ -192,13 +192,13 @@ class ProducerProperties {
           } catch (ExecutionException e) {
             failures.put(i, (MillraceException) e.getCause());
           } catch (TimeoutException e) {
-            throw new AssertionError("record " + i + " did not complete: " + troubles, e);
+            throw new AssertionError("record " + i + " did not complete: " + faults, e);
           }
         }
       }
       // Wait for delayed requests to arrive.
       CompletableFuture<Void> settled = new CompletableFuture<>();
-      cluster.later(MOST_DELAY_MILLIS + 20, () -> settled.complete(null));
+      cluster.later(MAX_DELAY_MILLIS + 20, () -> settled.complete(null));
       settled.get(10, TimeUnit.SECONDS);
     }
 
@@ -210,16 +210,16 @@ class ProducerProperties {
           assertThat(stored.get(offset).offset()).as("dense offsets").isEqualTo(offset);
           numbers.add(Integer.parseInt(new String(stored.get(offset).value(), 0, 4)));
         }
-        assertThat(numbers).as("order of partition %d: %s", p, troubles).isSorted();
+        assertThat(numbers).as("order of partition %d: %s", p, faults).isSorted();
         Set<Integer> once = new HashSet<>(numbers);
         assertThat(once).as("no duplicates").hasSize(numbers.size());
         for (int i = p; i < futures.size(); i += PARTITIONS) {
           MillraceException failure = failures.get(i);
           if (failure == null) {
             long offset = futures.get(i).join().offset();
-            assertThat(numbers.get((int) offset)).as("ack of %d: %s", i, troubles).isEqualTo(i);
+            assertThat(numbers.get((int) offset)).as("ack of %d: %s", i, faults).isEqualTo(i);
           } else if (failure.outcome() == Outcome.NOT_DONE) {
-            assertThat(once).as("%d was reported as not stored: %s", i, troubles).doesNotContain(i);
+            assertThat(once).as("%d was reported as not stored: %s", i, faults).doesNotContain(i);
           }
         }
       }

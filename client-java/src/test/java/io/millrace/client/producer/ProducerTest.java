@@ -79,8 +79,8 @@ class ProducerTest {
     Producer<byte[], byte[]> producer = client.producer();
     for (int i = 0; i < 50; i++) {
       String key = "key-" + i;
-      RecordMetadata receipt = get(producer.send(keyed("t", key, "v")));
-      assertThat(receipt.partition()).isEqualTo(Utils.toPositive(Utils.murmur2(bytes(key))) % 6);
+      RecordMetadata ack = get(producer.send(keyed("t", key, "v")));
+      assertThat(ack.partition()).isEqualTo(Utils.toPositive(Utils.murmur2(bytes(key))) % 6);
     }
   }
 
@@ -97,8 +97,8 @@ class ProducerTest {
     Map<Integer, Integer> perPartition = new HashMap<>();
     int changes = 0;
     int last = -1;
-    for (CompletableFuture<RecordMetadata> receipt : sent) {
-      int partition = receipt.join().partition();
+    for (CompletableFuture<RecordMetadata> ack : sent) {
+      int partition = ack.join().partition();
       perPartition.merge(partition, 1, Integer::sum);
       changes += partition == last ? 0 : 1;
       last = partition;
@@ -314,27 +314,27 @@ class ProducerTest {
     get(producer.send(to("t", 1, "makes the topic known")));
     producer.flush();
     cluster.script((b, kind, r) -> silenceOf(kind));
-    List<CompletableFuture<RecordMetadata>> taken = new ArrayList<>();
-    CompletableFuture<RecordMetadata> refused = null;
-    while (refused == null && taken.size() < 1_000) {
+    List<CompletableFuture<RecordMetadata>> accepted = new ArrayList<>();
+    CompletableFuture<RecordMetadata> rejected = null;
+    while (rejected == null && accepted.size() < 1_000) {
       CompletableFuture<RecordMetadata> future = producer.send(to("t", 0, "x".repeat(1_000)));
       if (future.isCompletedExceptionally()) {
-        refused = future;
+        rejected = future;
       } else {
-        taken.add(future);
+        accepted.add(future);
       }
     }
-    assertThat(failure(refused)).isInstanceOf(BufferFullException.class);
-    assertThat(failure(refused).outcome()).isEqualTo(Outcome.NOT_DONE);
+    assertThat(failure(rejected)).isInstanceOf(BufferFullException.class);
+    assertThat(failure(rejected).outcome()).isEqualTo(Outcome.NOT_DONE);
     // The size of the last batches depends on timing, but the limit does not.
-    assertThat(taken.size()).isBetween(15, 62);
+    assertThat(accepted.size()).isBetween(15, 62);
     assertThat(failure(producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofMillis(50))))
         .isInstanceOf(BufferFullException.class);
     cluster.script((b, kind, r) -> Fault.NONE);
     CompletableFuture<RecordMetadata> waited =
         producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofSeconds(10));
-    assertThat(get(waited).offset()).isEqualTo(taken.size());
-    taken.forEach(Records::get);
+    assertThat(get(waited).offset()).isEqualTo(accepted.size());
+    accepted.forEach(Records::get);
   }
 
   private static Fault silenceOf(ApiKind kind) {

@@ -155,12 +155,12 @@ final class FetchSender {
     String name = cursor.partition.topic();
     if (topic == null) {
       MillraceException error = metadata.topicError(name, cursor.lastSeekNanos);
-      if (cursor.topicId != null && metadata.saidUnknownNanos(name) >= cursor.lastSeekNanos) {
+      if (cursor.topicId != null && metadata.reportedUnknownNanos(name) >= cursor.lastSeekNanos) {
         failTopic(cursor, "was deleted");
       } else if (error != null) {
         state.fail(cursor, error);
       } else {
-        metadata.want(name);
+        metadata.track(name);
         cursor.metadataMissing("waiting for topic metadata; brokers: " + metadata.failures());
       }
     } else if (cursor.isRecreated(topic)) {

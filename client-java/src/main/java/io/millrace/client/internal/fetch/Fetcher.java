@@ -92,7 +92,7 @@ public final class Fetcher {
           }
           state.cursors.put(cursor.partition, cursor);
         });
-    metadata.want(cursor.partition.topic());
+    metadata.track(cursor.partition.topic());
     return cursor.handle;
   }
 
@@ -278,7 +278,7 @@ public final class Fetcher {
 
     void seek(long offset) {
       state.update(() -> cursor.seek(offset));
-      metadata.want(cursor.partition.topic());
+      metadata.track(cursor.partition.topic());
     }
 
     void seek(OffsetSpec spec) {

@@ -114,7 +114,7 @@ public final class GroupSession {
   public void start(Dispatcher dispatcher) {
     this.dispatcher = dispatcher;
     context.metadata().addListener(metadataListener);
-    config.topics().forEach(context.metadata()::want);
+    config.topics().forEach(context.metadata()::track);
     lock.run(this::joinGroup);
   }
 
@@ -362,7 +362,7 @@ public final class GroupSession {
     for (String topic : config.topics()) {
       if (view.topic(topic) != null) {
         missingTopics.remove(topic);
-      } else if (context.metadata().saidUnknownNanos(topic) >= startNanos
+      } else if (context.metadata().reportedUnknownNanos(topic) >= startNanos
           && missingTopics.add(topic)) {
         String message = missingTopic(topic);
         LOG.warn("Group {}: {}", config.group(), message);

@@ -71,7 +71,7 @@ public final class MetadataCache {
   /** The topics to refresh, and when each was last wanted. */
   private final Map<String, Long> trackedTopics = new ConcurrentHashMap<>();
 
-  private final Map<String, Long> saidUnknownNanos = new ConcurrentHashMap<>();
+  private final Map<String, Long> reportedUnknownNanos = new ConcurrentHashMap<>();
   private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
 
   private volatile ClusterView view = ClusterView.EMPTY;
@@ -126,7 +126,7 @@ public final class MetadataCache {
    * Includes a topic in refreshes. A caller waiting for a nonexistent topic must repeat this call
    * to keep it included.
    */
-  public void want(String topic) {
+  public void track(String topic) {
     if (trackedTopics.put(topic, Ticks.now()) == null) {
       start(null, true);
     }
@@ -137,12 +137,12 @@ public final class MetadataCache {
     trackedTopics
         .entrySet()
         .removeIf(each -> each.getValue() < before && view.topic(each.getKey()) == null);
-    saidUnknownNanos.keySet().retainAll(trackedTopics.keySet());
+    reportedUnknownNanos.keySet().retainAll(trackedTopics.keySet());
   }
 
   /** Returns when a broker last reported the topic as unknown, in {@link Ticks}, or -1. */
-  public long saidUnknownNanos(String topic) {
-    return saidUnknownNanos.getOrDefault(topic, -1L);
+  public long reportedUnknownNanos(String topic) {
+    return reportedUnknownNanos.getOrDefault(topic, -1L);
   }
 
   /**
@@ -153,7 +153,7 @@ public final class MetadataCache {
    */
   public MillraceException topicError(String topic, long sinceNanos) {
     long graceNanos = TimeUnit.MILLISECONDS.toNanos(config.unknownTopicMillis());
-    if (saidUnknownNanos(topic) >= sinceNanos + graceNanos) {
+    if (reportedUnknownNanos(topic) >= sinceNanos + graceNanos) {
       return new UnknownTopicException(
           topic, "topic '" + topic + "' does not exist; create it or correct the name");
     }
@@ -278,7 +278,7 @@ public final class MetadataCache {
             topicUnknown(info.getName(), topics);
           }
         } else {
-          saidUnknownNanos.remove(info.getName());
+          reportedUnknownNanos.remove(info.getName());
           topics.put(info.getName(), TopicView.of(info, view.topic(info.getName())));
         }
       }
@@ -295,7 +295,7 @@ public final class MetadataCache {
 
   private void topicUnknown(String topic, Map<String, TopicView> topics) {
     topics.remove(topic);
-    saidUnknownNanos.put(topic, Ticks.now());
+    reportedUnknownNanos.put(topic, Ticks.now());
   }
 
   /** Applies the leader named in an error response, unless the hint is empty or stale. */
@@ -337,7 +337,7 @@ public final class MetadataCache {
     synchronized (lock) {
       Map<String, TopicView> topics = new HashMap<>(view.topics());
       topics.put(info.getName(), TopicView.of(info, view.topic(info.getName())));
-      saidUnknownNanos.remove(info.getName());
+      reportedUnknownNanos.remove(info.getName());
       view =
           new ClusterView(
               Math.max(index, view.index()),
@@ -366,7 +366,7 @@ public final class MetadataCache {
     long start = Ticks.now();
 
     while (true) {
-      want(topic);
+      track(topic);
       TopicView known = view.topic(topic);
       if (known != null) {
         return known;

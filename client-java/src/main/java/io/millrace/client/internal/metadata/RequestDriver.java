@@ -349,7 +349,7 @@ public final class RequestDriver {
   /** Adds a call to the next request to its partition's leader, or retries if none is known. */
   void route(PartitionCall<?, ?> call) {
     TopicPartition partition = call.partition;
-    metadata.want(partition.topic());
+    metadata.track(partition.topic());
     ClusterView view = metadata.view();
     TopicView topic = view.topic(partition.topic());
     if (call.requiredTopicId == null) {

@@ -121,7 +121,7 @@ final class RecordAppender {
               sender.register(fresh);
               return fresh;
             });
-    metadata.want(topic);
+    metadata.track(topic);
     return route;
   }
 

@@ -89,9 +89,9 @@ final class RouteResolver {
         outcomes.failAll(route, budget, outcome -> error);
         i.remove();
       } else {
-        metadata.want(route.topic());
+        metadata.track(route.topic());
         expire(route, now);
-        if (metadata.saidUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
+        if (metadata.reportedUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
           fail(route, "topic '" + route.topic() + "' does not exist");
           i.remove();
         }

@@ -67,7 +67,7 @@ public final class Checks {
     }
   }
 
-  public static void share(String name, double value) {
+  public static void fraction(String name, double value) {
     if (!(value >= 0 && value <= 1)) {
       throw invalid(name, value, "a value from 0 to 1");
     }
