@@ -214,7 +214,7 @@ public final class FakeCluster implements AutoCloseable {
     FakeClaims.GroupState groupState =
         claims.groupState(group, partition(topic, partition).topicId, partition);
     groupState.fence = epoch;
-    groupState.holder = "somebody";
+    groupState.holder = "other-member";
   }
 
   public synchronized long claimEpoch(String group, String topic, int partition) {

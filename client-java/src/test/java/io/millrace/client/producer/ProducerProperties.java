@@ -83,7 +83,7 @@ class ProducerProperties {
 
   @Property(tries = 40, shrinking = ShrinkingMode.BOUNDED)
   void everythingArrivesOnceAndInOrder(
-      @ForAll("troubles") List<FaultType> faults,
+      @ForAll("faults") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {
@@ -96,7 +96,7 @@ class ProducerProperties {
   /** The short delivery timeout makes some records fail as UNKNOWN or NOT_DONE. */
   @Property(tries = 40, shrinking = ShrinkingMode.BOUNDED)
   void reportedOutcomesMatchTheLog(
-      @ForAll("troubles") List<FaultType> faults,
+      @ForAll("faults") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {

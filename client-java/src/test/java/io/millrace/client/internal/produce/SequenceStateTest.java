@@ -76,9 +76,9 @@ class SequenceStateTest {
   void resumesAfterEachOfSeveralGaps() {
     append(4);
     List<ProducerBatch> sent = sendAll();
-    queue.state.failedPermanently(sent.get(0), "refused");
+    queue.state.failedPermanently(sent.get(0), "rejected");
     queue.state.failed(sent.get(1), false, true, "gap");
-    queue.state.failedPermanently(sent.get(2), "refused");
+    queue.state.failedPermanently(sent.get(2), "rejected");
     queue.state.failed(sent.get(3), false, true, "gap");
 
     assertThat(next()).isSameAs(sent.get(1));
@@ -96,7 +96,7 @@ class SequenceStateTest {
   void earliestGapTakesPrecedence() {
     append(3);
     List<ProducerBatch> sent = sendAll();
-    queue.state.failedPermanently(sent.get(1), "refused");
+    queue.state.failedPermanently(sent.get(1), "rejected");
     queue.state.failed(sent.get(2), false, true, "gap");
     queue.state.failed(sent.get(0), false, true, "unknown producer");
 
