@@ -17,6 +17,7 @@ import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.PeerCredentials;
 import io.millrace.broker.security.PeerSecurity;
 import io.millrace.protocol.message.Gauge;
@@ -75,7 +76,7 @@ public final class Broker implements AutoCloseable {
     PeerCredentials credentials = PeerSecurity.load(config);
     JRaftRuntime.ensureStarted();
     DataDirectory directory =
-        DataDirectory.open(
+        BrokerStorage.open(
             disk,
             config.get(BrokerConfig.DATA_DIR),
             config.get(BrokerConfig.BROKER_ID),

@@ -2,8 +2,8 @@ package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -35,7 +35,7 @@ class BrokerMainIT {
   void format() throws IOException {
     data = dir.resolve("data");
     errors = dir.resolve("stderr");
-    DataDirectory.format(new LocalDisk(), data, "shop", 1, List.of(1));
+    BrokerStorage.format(new LocalDisk(), data, "shop", 1, List.of(1));
     ClusterSecretFile.createIfMissing(dir.resolve("secret"));
   }
 

@@ -2,7 +2,13 @@ package io.millrace.common;
 
 import java.util.Locale;
 
-/** Codecs of the records of a batch; the id stands in attribute bits 0 to 2, as in Kafka. */
+/**
+ * The compression codec of a record batch. Ids and formats are the same as in Kafka.
+ *
+ * <p>{@link #NONE} and {@link #GZIP} are always available. The others need {@code snappy-java},
+ * {@code lz4-java} or {@code zstd-jni} on the classpath of both producers and consumers. Without
+ * it, operations fail with {@link ErrorCode#UNSUPPORTED_COMPRESSION}.
+ */
 public enum Compression {
   NONE(0),
   GZIP(1),
@@ -22,12 +28,16 @@ public enum Compression {
     return id;
   }
 
-  /** Null when no codec has this id. */
+  /** Returns the codec with this id, or null if there is none. */
   public static Compression of(int id) {
     return id >= 0 && id < BY_ID.length ? BY_ID[id] : null;
   }
 
-  /** By name in any case; throws IllegalArgumentException that lists the names. */
+  /**
+   * Returns the codec with this name, ignoring case.
+   *
+   * @throws IllegalArgumentException if there is none
+   */
   public static Compression of(String name) {
     for (Compression codec : BY_ID) {
       if (codec.name().equalsIgnoreCase(name)) {
@@ -35,7 +45,7 @@ public enum Compression {
       }
     }
     throw new IllegalArgumentException(
-        "compression '" + name + "' is not known; use one of none, gzip, snappy, lz4, zstd");
+        "Unknown compression '" + name + "'; use one of none, gzip, snappy, lz4, zstd");
   }
 
   @Override

@@ -88,6 +88,8 @@ public enum ErrorCode {
   NO_OFFSET(51, NOT_DONE, false, "The group has no committed offset. Set a start position."),
   INVALID_GROUP_NAME(52, NOT_DONE, false, "Use 1 to 249 ASCII letters, digits, '.', '_' or '-'."),
   PARTITION_FULL(53, NOT_DONE, true, "Delete records, or raise the topic's partition size limit."),
+  UNSUPPORTED_COMPRESSION(
+      54, NOT_DONE, false, "Install the codec named in the message, or use another compression."),
 
   BUFFER_FULL(
       1000, NOT_DONE, true, "The producer's buffer is full. Send more slowly, or enlarge it."),

@@ -3,11 +3,16 @@ package io.millrace.common;
 import java.util.Arrays;
 import java.util.Objects;
 
-/** A header of a record: a key, and a value that may be null. The array is not copied. */
+/**
+ * A key-value pair attached to a record. A record may have several headers with the same key.
+ *
+ * @param key not null; encoded as UTF-8
+ * @param value may be null; the array is not copied
+ */
 public record Header(String key, byte[] value) {
 
   public Header {
-    Objects.requireNonNull(key, "key of a record header");
+    Objects.requireNonNull(key, "header key");
   }
 
   @Override

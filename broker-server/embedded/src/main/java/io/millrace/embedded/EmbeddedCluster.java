@@ -9,6 +9,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
@@ -202,7 +203,7 @@ public final class EmbeddedCluster implements AutoCloseable {
     for (int id : ids()) {
       Disk disk = options.disks().apply(id);
       if (!DataDirectory.isFormatted(disk, dataDirectory(id))) {
-        DataDirectory.format(disk, dataDirectory(id), clusterId, id, ids());
+        BrokerStorage.format(disk, dataDirectory(id), clusterId, id, ids());
       }
     }
   }
@@ -267,7 +268,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   }
 
   private void formatToJoin(int id) {
-    DataDirectory.format(options.disks().apply(id), dataDirectory(id), clusterId, id, List.of());
+    BrokerStorage.format(options.disks().apply(id), dataDirectory(id), clusterId, id, List.of());
     members.add(id);
   }
 

@@ -2,9 +2,9 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -33,7 +33,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks that a replica with stale, missing or wiped files neither votes nor acknowledges entries until it is repaired or replaced. */
+/**
+ * Checks that a replica with stale, missing or wiped files neither votes nor acknowledges entries
+ * until it is repaired or replaced.
+ */
 @Timeout(180)
 class ReplicaSafetyIT {
 
@@ -143,7 +146,9 @@ class ReplicaSafetyIT {
     ReplicaStatus lost = awaitHealth(2, ReplicaHealth.HEALTH_NO_VOTE);
     assertThat(lost.getReason())
         .contains(
-            how == EmptyBy.DIRECTORY ? "directory or its identity file was missing" : "no segment is left");
+            how == EmptyBy.DIRECTORY
+                ? "directory or its identity file was missing"
+                : "no segment is left");
     cluster.await(
         "resync waiting for broker 1",
         WAIT_MILLIS,
@@ -292,7 +297,7 @@ class ReplicaSafetyIT {
     produce("some", 5);
     cluster.stop(2);
     deleteTree(cluster.dataDirectory(2));
-    DataDirectory.format(
+    BrokerStorage.format(
         new LocalDisk(), cluster.dataDirectory(2), cluster.clusterId(), 2, cluster.ids());
     cluster.start(2);
     cluster.stop(1);
@@ -309,7 +314,6 @@ class ReplicaSafetyIT {
         .extracting(ReplicaStatus::getGroup)
         .containsExactly("meta");
   }
-
 
   private MillraceClient connect() {
     return MillraceClient.connect(

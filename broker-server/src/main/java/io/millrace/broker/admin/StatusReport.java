@@ -7,7 +7,6 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
@@ -24,7 +23,6 @@ import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.protocol.message.SegmentStatus;
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -161,15 +159,7 @@ public final class StatusReport {
   }
 
   private static void addSegments(PartitionLog log, ReplicaStatus.Builder status) {
-    List<SegmentSummary> segments;
-    try {
-      segments = log.segments();
-    } catch (IOException | CorruptLogException e) {
-      // The replica's health already reports corruption, so only omit the segment list.
-      LOG.warn("Failed to list the segments in {}", log.directory(), e);
-      return;
-    }
-    for (SegmentSummary segment : segments) {
+    for (SegmentSummary segment : log.segments()) {
       status.addSegmentList(
           SegmentStatus.newBuilder()
               .setBaseOffset(segment.baseOffset())

@@ -1,143 +1,130 @@
 package io.millrace.broker.datadir;
 
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.log.segment.LogFormatException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.UUID;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
- * The one directory of a broker: who it belongs to, that nobody else uses it, how it was left.
+ * An open, exclusively locked data directory with a verified broker identity.
  *
- * <p>Owns {@code broker.id} ({@link MirroredProperties} with the keys cluster, broker, incarnation,
- * voters), {@code lock} and {@code last-run}; names the directories of the others.
- *
- * <p>Threads: opened and closed by the broker's main thread. Durability: {@link #format} returns
- * when the identity is on disk. Errors: {@link DataDirectoryException}, one line; a directory that
- * is refused is not changed.
+ * <p>Errors are reported as {@link DataDirectoryException}. A rejected directory is left unchanged.
+ * The broker's main thread opens and closes it.
  */
 public final class DataDirectory implements AutoCloseable {
 
-  static final String ID_FILE = "broker.id";
-  private static final int FORMAT = 1;
-  static final String TOPICS = "topics";
+  /** Entries that a fresh volume, an interrupted format or a rejected start may contain. */
+  private static final Set<String> NOT_DATA =
+      Set.of(
+          DataLayout.LOST_AND_FOUND,
+          DirectoryLock.FILE_NAME,
+          DataLayout.BROKER_ID + AtomicFile.TEMPORARY_SUFFIX);
 
-  /** What an interrupted format, or a refused start, leaves: no data. */
-  private static final Set<String> NO_DATA =
-      Set.of(DirectoryLock.FILE_NAME, ID_FILE + ChecksummedProperties.TEMPORARY_SUFFIX);
-
-  private final Path path;
-  private final LocalBroker identity;
-  private final List<Integer> bootstrapVoters;
-  private final DirectoryLock lock;
-  private final LastRunFile lifecycle;
-
-  private DataDirectory(Path path, Id id, DirectoryLock lock, LastRunFile lifecycle) {
-    this.path = path;
-    this.identity = id.identity();
-    this.bootstrapVoters = id.voters();
-    this.lock = lock;
-    this.lifecycle = lifecycle;
+  /** Creates the initial files in {@code raft/}. It runs again after an interrupted format. */
+  public interface RaftInitializer {
+    void create(Disk disk, Path raftDirectory) throws IOException;
   }
 
   private record Id(LocalBroker identity, List<Integer> voters) {}
 
+  private final Path path;
+  private final Id id;
+  private final DirectoryLock lock;
+  private final LastRunFile lastRun;
+
+  private DataDirectory(Disk disk, Path path, Id id, DirectoryLock lock) throws IOException {
+    this.path = path;
+    this.id = id;
+    this.lock = lock;
+    DiskSpace.releaseReserveForStartup(disk, path);
+    if (!disk.exists(DataLayout.metadataLog(path))) {
+      throw reformatRequired(DataLayout.metadataLog(path) + " is missing");
+    }
+    read(idFile(disk, path));
+    this.lastRun = new LastRunFile(disk, path);
+  }
+
   /**
-   * Makes a directory for a broker that never ran. The voters are the brokers that found the
-   * cluster's metadata group: the same list for all of them, written once. Without any the broker
-   * joins a cluster that exists, and founds nothing.
+   * Durably formats a new or empty directory. The identity is written last.
+   *
+   * @param voters the initial voters of the metadata group, identical on all of them; empty for a
+   *     broker that joins an existing cluster
    */
   public static LocalBroker format(
-      Disk disk, Path dataDir, String clusterId, int brokerId, List<Integer> voters) {
-    checkFormat(clusterId, brokerId, voters);
+      Disk disk,
+      Path dataDir,
+      String clusterId,
+      int brokerId,
+      List<Integer> voters,
+      RaftInitializer initializer) {
+    checkFormatArguments(clusterId, brokerId, voters);
     try {
       if (disk.exists(dataDir)) {
         requireEmpty(disk, dataDir);
       } else {
         disk.createDirectory(dataDir);
       }
-      // The lock is the operating system's and needs a real file, also above a disk of a test.
-      Files.createDirectories(dataDir);
-      try (DirectoryLock lock = DirectoryLock.acquire(dataDir)) {
-        // Again: another format may have finished before the lock was ours.
-        requireEmpty(disk, dataDir);
+      Files.createDirectories(dataDir); // The lock needs a real file, even with a simulated disk.
+      DirectoryLock lock = DirectoryLock.acquire(dataDir);
+      try (lock) {
+        requireEmpty(disk, dataDir); // Another format may have finished before we got the lock.
+        disk.createDirectory(DataLayout.raft(dataDir));
+        disk.createDirectory(DataLayout.metadataLog(dataDir));
+        initializer.create(disk, DataLayout.raft(dataDir));
         LocalBroker identity = new LocalBroker(clusterId, brokerId, UUID.randomUUID());
         Map<String, String> values = new LinkedHashMap<>();
         values.put("cluster", clusterId);
         values.put("broker", Integer.toString(brokerId));
         values.put("incarnation", identity.incarnation().toString());
         values.put(
-            "voters",
-            new TreeSet<>(voters).stream().map(String::valueOf).collect(Collectors.joining(",")));
-        RaftDirectory.create(disk, dataDir);
+            "voters", String.join(",", voters.stream().sorted().map(String::valueOf).toList()));
         idFile(disk, dataDir).write(values);
         return identity;
       }
-    } catch (IOException failed) {
-      throw failed("cannot format data directory " + dataDir, failed);
+    } catch (IOException e) {
+      throw new DataDirectoryException("format", dataDir, e);
     }
   }
 
-  /** True when the directory carries an identity; it may still be refused by {@link #open}. */
+  /** Returns whether the directory has an identity file, valid or not. */
   public static boolean isFormatted(Disk disk, Path dataDir) {
     return idFile(disk, dataDir).exists();
   }
 
-  /** The cluster that a formatted directory belongs to; null if it is not formatted. */
+  /** Returns the cluster id of a directory, or null if it has no readable identity. */
   public static String clusterOf(Disk disk, Path dataDir) throws IOException {
-    MirroredProperties file = idFile(disk, dataDir);
-    return file.exists() ? parse(dataDir, file.read()).identity().clusterId() : null;
+    return idFile(disk, dataDir).load().values().get("cluster");
   }
 
   /**
-   * Opens a formatted directory for the broker of that id.
+   * Locks a formatted directory and verifies that it belongs to this broker.
    *
-   * @param clusterId the cluster that the configuration names, or empty for any
+   * @param clusterId the expected cluster, or empty to accept any
    */
   public static DataDirectory open(Disk disk, Path dataDir, int brokerId, String clusterId) {
     try {
-      readAndCheck(disk, dataDir, brokerId, clusterId);
-      BrokerStorage.run(disk, dataDir);
+      readId(disk, dataDir, brokerId, clusterId); // Leaves no lock file in a foreign directory.
       DirectoryLock lock = DirectoryLock.acquire(dataDir);
       try {
-        // Again: it may have been replaced before the lock was ours.
-        Id id = readAndCheck(disk, dataDir, brokerId, clusterId);
-        DiskSpace.releaseReserveForStartup(disk, dataDir);
-        if (!disk.exists(RaftDirectory.meta(dataDir.resolve(RaftDirectory.NAME)))) {
-          throw reformatRequired(
-              dataDir,
-              brokerId,
-              id.identity().clusterId(),
-              RaftDirectory.meta(dataDir.resolve(RaftDirectory.NAME))
-                  + " is missing, so this broker has forgotten its votes");
+        return new DataDirectory(disk, dataDir, readId(disk, dataDir, brokerId, clusterId), lock);
+      } catch (IOException | RuntimeException e) {
+        try (lock) {
+          throw e;
         }
-        idFile(disk, dataDir).readAndRepair();
-        boolean neverStarted = !disk.exists(dataDir.resolve(TOPICS));
-        LastRunFile lifecycle = new LastRunFile(disk, dataDir, neverStarted);
-        lifecycle.begin();
-        return new DataDirectory(dataDir, id, lock, lifecycle);
-      } catch (IOException | RuntimeException failed) {
-        try {
-          lock.close();
-        } catch (IOException alsoFailed) {
-          failed.addSuppressed(alsoFailed);
-        }
-        throw failed;
       }
-    } catch (IOException failed) {
-      throw failed("cannot open data directory " + dataDir, failed);
+    } catch (IOException e) {
+      throw new DataDirectoryException("open", dataDir, e);
     }
   }
 
@@ -145,246 +132,177 @@ public final class DataDirectory implements AutoCloseable {
     return path;
   }
 
-  /** Parent of the partitions' directories. */
   public Path topics() {
-    return path.resolve(TOPICS);
+    return DataLayout.topics(path);
   }
 
-  /** Votes and replica health. */
   public Path raft() {
-    return path.resolve(RaftDirectory.NAME);
+    return DataLayout.raft(path);
   }
 
   public LocalBroker identity() {
-    return identity;
+    return id.identity();
   }
 
-  /** Brokers that found the metadata group, ascending; none if this one joins. */
+  /** Returns the initial voters of the metadata group in ascending order; see {@link #joins}. */
   public List<Integer> bootstrapVoters() {
-    return bootstrapVoters;
+    return id.voters();
   }
 
-  /** Made for a cluster that existed before it. */
+  /** Returns whether the directory was formatted to join an existing cluster. */
   public boolean joins() {
-    return bootstrapVoters.isEmpty();
+    return id.voters().isEmpty();
   }
 
-  /** Boot id of the machine during the last run; empty when unknown or when there was none. */
+  /** Returns the machine's boot id during the last run, if known. */
   public Optional<String> previousBootId() {
-    return Optional.of(lifecycle.previous().bootId()).filter(id -> !id.isEmpty());
+    return Optional.of(lastRun.previousBootId()).filter(bootId -> !bootId.isEmpty());
   }
 
-  /** True when the last run ended with {@link #closeCleanly}, or when there was none. */
+  /** Returns whether this is the first run or the last one ended with {@link #closeCleanly}. */
   public boolean cleanStop() {
-    return lifecycle.previous().clean();
+    return lastRun.wasClean();
   }
 
-  /**
-   * True when the machine went down under a running broker, so that bytes written and not synced
-   * may be gone. False after a clean stop and after a killed process.
-   */
+  /** Returns whether the machine rebooted without a clean shutdown of the broker. */
   public boolean unsyncedBytesMayBeLost() {
-    return lifecycle.unsyncedBytesMayBeLost();
+    return lastRun.unsyncedBytesMayBeLost();
   }
 
-  /**
-   * Ends recovery: from here on the next start compares with this boot. Call it when every replica
-   * has recovered and what it concluded is on disk; not earlier, see {@link LastRunFile}.
-   */
+  /** Ends crash recovery. Call it only after every replica has durably stored its outcome. */
   public void markRecovered() {
     try {
-      lifecycle.recovered();
-    } catch (IOException failed) {
-      throw failed("cannot write " + path.resolve(LastRunFile.FILE_NAME), failed);
+      lastRun.recovered();
+    } catch (IOException e) {
+      throw new DataDirectoryException("write to", path, e);
     }
   }
 
-  /** Writes the clean-stop mark and unlocks; only after everything is synced and closed. */
+  /** Records a clean shutdown and unlocks. Call it only after all files are synced and closed. */
   public void closeCleanly() {
-    try {
-      lifecycle.stopped();
-    } catch (IOException failed) {
-      throw failed("cannot write " + path.resolve(LastRunFile.FILE_NAME), failed);
-    } finally {
-      close();
+    try (lock) {
+      lastRun.stopped();
+    } catch (IOException e) {
+      throw new DataDirectoryException("close", path, e);
     }
   }
 
-  /** Unlocks without the mark: the next start recovers as after a killed process. */
+  /** Unlocks without recording a clean shutdown, so the next start recovers as after a crash. */
   @Override
   public void close() {
     try {
       lock.close();
-    } catch (IOException failed) {
-      throw failed("cannot unlock " + path, failed);
+    } catch (IOException e) {
+      throw new DataDirectoryException("unlock", path, e);
     }
   }
 
-  private static Id readAndCheck(Disk disk, Path dataDir, int brokerId, String clusterId)
-      throws IOException {
-    if (!disk.exists(dataDir)) {
-      throw new DataDirectoryException(
-          "data directory " + dataDir + " does not exist; make it with format first");
+  /** Reads an essential file, and repairs it if one of its copies is corrupt. */
+  public Map<String, String> read(MirroredProperties file) throws IOException {
+    ChecksummedProperties.Content content = file.load();
+    if (content.corruption() != null) {
+      throw reformatRequired(content.corruption());
     }
-    MirroredProperties file = idFile(disk, dataDir);
-    if (!file.exists()) {
-      List<String> data = dataNames(disk, dataDir);
-      if (data.isEmpty()) {
-        throw new DataDirectoryException(
-            "data directory " + dataDir + " is empty; make it with format first");
-      }
-      throw reformatRequired(
-          dataDir,
-          brokerId,
-          clusterId,
-          ID_FILE
-              + " is missing beside data in "
-              + dataDir
-              + " ("
-              + shortened(data)
-              + "); put it back, or correct data.dir");
-    }
-    String corruption = file.corruption();
-    if (corruption != null) {
-      throw reformatRequired(dataDir, brokerId, clusterId, corruption);
-    }
-    Id id = parse(dataDir, file.read());
-    LocalBroker identity = id.identity();
-    if (identity.id() != brokerId) {
-      throw new DataDirectoryException(
-          "data directory "
-              + dataDir
-              + " belongs to broker "
-              + identity.id()
-              + ", the configuration is of broker "
-              + brokerId
-              + ". Nothing was changed; correct broker.id or data.dir");
-    }
-    if (!clusterId.isEmpty() && !identity.clusterId().equals(clusterId)) {
-      throw new DataDirectoryException(
-          "data directory "
-              + dataDir
-              + " belongs to cluster "
-              + identity.clusterId()
-              + ", the configuration is of cluster "
-              + clusterId
-              + ". Nothing was changed; correct cluster.id or data.dir");
-    }
-    return id;
+    file.repair(content);
+    return content.values();
   }
 
-  private static Id parse(Path dataDir, Map<String, String> values) {
-    try {
-      List<Integer> voters =
-          Arrays.stream(values.get("voters").split(","))
-              .filter(voter -> !voter.isEmpty())
-              .map(Integer::valueOf)
-              .toList();
-      return new Id(
-          new LocalBroker(
-              values.get("cluster"),
-              Integer.parseInt(values.get("broker")),
-              UUID.fromString(values.get("incarnation"))),
-          voters);
-    } catch (IllegalArgumentException | NullPointerException wrong) {
-      throw new DataDirectoryException(
-          dataDir.resolve(ID_FILE) + " lacks a key or has a wrong value: " + values, wrong);
+  /** Rejects a file that a newer release wrote. */
+  public static void checkVersion(Path file, int stored, int supported) {
+    if (stored > supported) {
+      throw new DataDirectoryException(LogFormatException.newerVersion(file, stored, supported));
     }
   }
 
   /**
-   * What only people can decide: nothing here says any more what the broker voted for or whose its
-   * data is, so it can only come back as one that lost its disk.
-   *
-   * @param clusterId empty if it is not known
+   * Returns the error for a directory that has lost its identity or Raft state. Such a broker could
+   * vote twice in a term, so it may only rejoin as a new incarnation.
    */
+  public DataDirectoryException reformatRequired(String reason) {
+    return reformatRequired(path, identity().id(), identity().clusterId(), reason);
+  }
+
   private static DataDirectoryException reformatRequired(
-      Path dataDir, int brokerId, String clusterId, String why) {
-    return new DataDirectoryException(
-        why
-            + ". Nothing was changed. The other brokers can fill this one anew: run `bin/millrace"
-            + " cluster wipe "
-            + brokerId
-            + "` if the cluster is on this machine, else move "
-            + dataDir
-            + " away and run `bin/millrace broker format --config FILE --join --cluster-id "
-            + (clusterId.isEmpty() ? "ID" : clusterId)
-            + "`; then start it. Partitions whose only replica is here are lost with that");
+      Path dataDir, int brokerId, String clusterId, String reason) {
+    return rejected(
+        "%s. To resync this broker from the others, move %s away and run `bin/millrace broker format"
+            + " --config FILE --join --cluster-id %s` (in a local cluster: `bin/millrace cluster wipe"
+            + " %s`). Partitions with no other replica will be lost",
+        reason, dataDir, clusterId.isEmpty() ? "ID" : clusterId, brokerId);
   }
 
-  /** The same for a directory that was opened, when a part of it turns out to be lost. */
-  public DataDirectoryException reformatRequired(String why) {
-    return reformatRequired(path, identity.id(), identity.clusterId(), why);
-  }
-
-  /** Reads and repairs a file of this directory without which the broker cannot take part. */
-  public Map<String, String> read(MirroredProperties file) throws IOException {
-    String corruption = file.corruption();
-    if (corruption != null) {
-      throw reformatRequired(corruption);
+  private static Id readId(Disk disk, Path dataDir, int brokerId, String clusterId)
+      throws IOException {
+    if (!isFormatted(disk, dataDir)
+        && (!disk.exists(dataDir) || dataEntries(disk, dataDir).isEmpty())) {
+      throw rejected(
+          "Data directory %s is not formatted. Run `bin/millrace broker format`", dataDir);
     }
-    return file.readAndRepair();
+    ChecksummedProperties.Content content = idFile(disk, dataDir).load();
+    if (content.corruption() != null) {
+      throw reformatRequired(
+          dataDir, brokerId, clusterId, content.corruption() + ". Check data.dir");
+    }
+    Map<String, String> values = content.values();
+    requireOwner(dataDir, "broker", values.get("broker"), Integer.toString(brokerId));
+    requireOwner(dataDir, "cluster", values.get("cluster"), clusterId);
+    try {
+      UUID incarnation = UUID.fromString(values.getOrDefault("incarnation", ""));
+      String voters = values.getOrDefault("voters", "missing");
+      return new Id(
+          new LocalBroker(values.get("cluster"), brokerId, incarnation),
+          voters.isEmpty()
+              ? List.of()
+              : Stream.of(voters.split(",")).map(Integer::valueOf).toList());
+    } catch (IllegalArgumentException e) {
+      throw rejected("%s is invalid: %s", dataDir.resolve(DataLayout.BROKER_ID), values);
+    }
   }
 
-  private static void checkFormat(String clusterId, int brokerId, List<Integer> voters) {
-    if (clusterId.isBlank() || !clusterId.matches("[A-Za-z0-9._-]{1,64}")) {
-      throw new DataDirectoryException(
-          "cluster id \"" + clusterId + "\" is not 1 to 64 letters, digits, dots, dashes or _");
+  private static void requireOwner(Path dataDir, String kind, String stored, String configured) {
+    if (!configured.isEmpty() && !configured.equals(stored)) {
+      throw rejected(
+          "Data directory %1$s belongs to %2$s %3$s, not %4$s. Correct %2$s.id or data.dir",
+          dataDir, kind, stored, configured);
+    }
+  }
+
+  private static void checkFormatArguments(String clusterId, int brokerId, List<Integer> voters) {
+    if (!clusterId.matches("[A-Za-z0-9._-]{1,64}")) {
+      throw rejected(
+          "Cluster id \"%s\" must be 1 to 64 letters, digits, '.', '-' or '_'", clusterId);
     }
     if (brokerId < 1 || brokerId > BrokerConfig.MAX_BROKER_ID) {
-      throw new DataDirectoryException(
-          "broker id " + brokerId + " is outside 1.." + BrokerConfig.MAX_BROKER_ID);
+      throw rejected("Broker id %s is outside 1..%s", brokerId, BrokerConfig.MAX_BROKER_ID);
     }
-    int count = voters.size();
-    if ((count != 0 && count != 1 && count != 3 && count != 5)
-        || new TreeSet<>(voters).size() != count) {
-      throw new DataDirectoryException(
-          "bootstrap voters "
-              + voters
-              + ": 1, 3 or 5 different broker ids are needed, or none for a broker that joins");
+    if (!Set.of(0, 1, 3, 5).contains(voters.size()) || Set.copyOf(voters).size() != voters.size()) {
+      throw rejected("Initial voters %s must be 1, 3 or 5 different broker ids", voters);
     }
   }
 
   private static void requireEmpty(Disk disk, Path dataDir) throws IOException {
-    List<String> data = dataNames(disk, dataDir);
+    List<Path> data = dataEntries(disk, dataDir);
     if (!data.isEmpty()) {
-      throw new DataDirectoryException(
-          "data directory "
-              + dataDir
-              + " is not empty ("
-              + shortened(data)
-              + "). Nothing was changed; format needs a new or empty directory");
+      throw rejected(
+          "Data directory %s is not empty (it contains %s). Format a new or empty directory",
+          dataDir, data.get(0).getFileName());
     }
   }
 
-  private static List<String> dataNames(Disk disk, Path dataDir) throws IOException {
-    boolean unused = RaftDirectory.isUnused(disk, dataDir);
-    return names(disk, dataDir).stream()
-        .filter(name -> !NO_DATA.contains(name) && !(unused && name.equals(RaftDirectory.NAME)))
+  private static List<Path> dataEntries(Disk disk, Path dataDir) throws IOException {
+    Path metadata = DataLayout.metadataLog(dataDir);
+    boolean raftUnused = !disk.exists(metadata) || disk.list(metadata).isEmpty();
+    return disk.list(dataDir).stream()
+        .filter(entry -> !NOT_DATA.contains(entry.getFileName().toString()))
+        .filter(entry -> !(raftUnused && entry.equals(DataLayout.raft(dataDir))))
         .toList();
   }
 
-  private static List<String> names(Disk disk, Path dataDir) throws IOException {
-    List<String> names = new ArrayList<>();
-    for (Path entry : disk.list(dataDir)) {
-      names.add(entry.getFileName().toString());
-    }
-    names.sort(null);
-    return names;
-  }
-
-  private static String shortened(List<String> names) {
-    int shown = Math.min(3, names.size());
-    return String.join(", ", names.subList(0, shown))
-        + (names.size() > shown ? " and " + (names.size() - shown) + " more" : "");
-  }
-
   private static MirroredProperties idFile(Disk disk, Path dataDir) {
-    return new MirroredProperties(disk, dataDir.resolve(ID_FILE), FORMAT);
+    return new MirroredProperties(disk, dataDir.resolve(DataLayout.BROKER_ID));
   }
 
-  private static DataDirectoryException failed(String what, IOException cause) {
-    return new DataDirectoryException(
-        what + ": " + cause.getClass().getSimpleName() + ": " + cause.getMessage(), cause);
+  private static DataDirectoryException rejected(String format, Object... arguments) {
+    return new DataDirectoryException(String.format(format, arguments));
   }
 }

@@ -1,6 +1,9 @@
 package io.millrace.broker.datadir;
 
-/** A data directory that is not used, with one line for people saying why and what to do. */
+import java.io.IOException;
+import java.nio.file.Path;
+
+/** A data directory cannot be used. The message is one line for the operator. */
 public final class DataDirectoryException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;
@@ -9,7 +12,8 @@ public final class DataDirectoryException extends RuntimeException {
     super(message);
   }
 
-  public DataDirectoryException(String message, Throwable cause) {
-    super(message, cause);
+  /** Wraps an I/O error. The action is a verb such as "open". */
+  public DataDirectoryException(String action, Path dataDir, IOException cause) {
+    super("Cannot " + action + " data directory " + dataDir + ": " + cause, cause);
   }
 }

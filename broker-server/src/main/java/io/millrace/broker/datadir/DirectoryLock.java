@@ -11,12 +11,8 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Keeps a second broker out of a data directory.
- *
- * <p>Owns: the open file {@code lock}, which holds the pid in text. The operating system drops the
- * lock when the process ends, however it ends; the file itself stays.
- *
- * <p>Threads: any. Errors: {@link DataDirectoryException} naming the pid that holds the lock.
+ * An operating system lock that keeps a second broker out of a data directory. The lock file holds
+ * the owner's pid, and the lock is released however the process ends.
  */
 public final class DirectoryLock implements AutoCloseable {
 
@@ -25,9 +21,8 @@ public final class DirectoryLock implements AutoCloseable {
   private static final int MAX_PID_BYTES = 32;
 
   /**
-   * Directories locked by this JVM. The operating system's lock belongs to the process, and closing
-   * any descriptor of the file drops it: a second attempt inside the JVM must be refused before it
-   * opens the file, or it would unlock the first.
+   * Closing any descriptor of the file releases the whole process's lock. A second attempt in this
+   * JVM must therefore be rejected before it opens the file.
    */
   private static final Set<Path> HELD_BY_THIS_JVM = ConcurrentHashMap.newKeySet();
 
@@ -91,10 +86,10 @@ public final class DirectoryLock implements AutoCloseable {
 
   private static DataDirectoryException inUse(Path directory, String pid) {
     return new DataDirectoryException(
-        "data directory "
+        "Data directory "
             + directory
             + " is in use by process "
             + pid
-            + "; stop that broker first, or set another data.dir");
+            + ". Stop that broker or use another data.dir");
   }
 }

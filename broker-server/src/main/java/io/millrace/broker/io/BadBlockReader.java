@@ -8,20 +8,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads a file also where the device cannot: a block that it has lost is full of 0xFF. No check of
- * any file takes that for whole, so it is found and repaired as any other damage. Not zeros, which
- * are the end of a votes file.
- *
- * <p>Threads: any.
+ * Turns read errors into corruption by filling unreadable blocks with 0xFF. Checksums then fail,
+ * and the normal repair path takes over. Zeros would not work, because they mark the end of a hard
+ * state file. Thread-safe.
  */
 final class BadBlockReader {
 
-  /** What one lost sector costs: the page cache reads no less. */
+  /** The page size. One bad sector makes its whole page unreadable. */
   static final int BLOCK_BYTES = 4096;
 
   private static final Logger LOG = LoggerFactory.getLogger(BadBlockReader.class);
 
-  /** As {@link DiskFile#read}, but fails where nothing can be read. */
+  /** A positional read that throws on a bad block. */
   interface Device {
     int read(ByteBuffer target, long position) throws IOException;
   }
@@ -37,7 +35,6 @@ final class BadBlockReader {
     this.device = device;
   }
 
-  /** See {@link DiskFile#hasBadBlocks}. */
   boolean foundBadBlock() {
     return foundBadBlock;
   }
@@ -54,7 +51,7 @@ final class BadBlockReader {
     }
   }
 
-  /** At most up to the end of the block: the ones behind it may be good. */
+  /** Reads no further than the end of the block, because later blocks may be intact. */
   private int readBlock(ByteBuffer target, long position) throws IOException {
     int start = target.position();
     int limit = target.limit();
@@ -67,7 +64,8 @@ final class BadBlockReader {
     } catch (IOException e) {
       if (!foundBadBlock) {
         foundBadBlock = true;
-        LOG.error("{} cannot be read at {}, which counts as damage there", path, position, e);
+        LOG.error(
+            "Failed to read {} at position {}; treating the block as corrupt", path, position, e);
       }
       int lost = (int) Math.min(length, file.size() - position);
       target.position(start);

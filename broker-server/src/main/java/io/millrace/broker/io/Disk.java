@@ -5,43 +5,48 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * The files of one broker. Everything the broker stores goes through here, so that a test can take
- * the place of the disk and forget, tear, flip, fail or fill.
+ * The file system as the broker sees it. All storage goes through this interface, so that tests can
+ * inject faults. Implementations are thread-safe.
  *
- * <p>Threads: any. Durability: only what the synchronising calls say; a created, deleted or renamed
- * name is durable after {@link #syncDirectory}.
+ * <p>Creating, deleting or renaming a file is durable only after {@link #syncDirectory}.
  */
 public interface Disk {
 
-  /** Opens for reading and writing; without {@code create} the file must exist. */
+  /** Opens a file for reading and writing. It must exist unless {@code create} is set. */
   DiskFile open(Path path, boolean create) throws IOException;
 
-  /** Files and directories directly inside, in the order of their names. */
+  /** Lists the direct children of a directory, sorted by name. */
   List<Path> list(Path directory) throws IOException;
 
   boolean exists(Path path);
 
   boolean isDirectory(Path path);
 
-  /** Creates the directory if it is not there and makes its name durable in its parent. */
+  /** Durably creates a directory if it does not exist. */
   void createDirectory(Path directory) throws IOException;
 
-  /** A file, or an empty directory. */
+  /** Deletes a file or an empty directory. */
   void delete(Path path) throws IOException;
 
-  /** Atomic; an existing target is replaced. */
+  default void deleteIfExists(Path path) throws IOException {
+    if (exists(path)) {
+      delete(path);
+    }
+  }
+
+  /** Renames atomically, replacing an existing target. */
   void rename(Path from, Path to) throws IOException;
 
   void syncDirectory(Path directory) throws IOException;
 
   long usableBytes(Path path) throws IOException;
 
-  /** Size of the file system that a path is on. */
+  /** Returns the size of the file system that contains a path. */
   long totalBytes(Path path) throws IOException;
 
-  /** Differs after every start of the machine: what it names has lost its unsynced bytes. */
+  /** Returns an id that changes with every reboot, that is, whenever the page cache is lost. */
   String bootId();
 
-  /** Buffers for writing, shared by all files of this disk. */
+  /** Returns the write buffers shared by all logs on this disk. */
   WriteBufferPool writeBuffers();
 }

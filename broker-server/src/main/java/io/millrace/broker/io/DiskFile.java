@@ -7,39 +7,38 @@ import java.nio.channels.FileChannel;
 import java.nio.channels.WritableByteChannel;
 
 /**
- * One open file, read and written at positions.
+ * An open file with positional I/O, safe for one writer and any number of readers.
  *
- * <p>Threads: any number of readers beside one writer. Durability: {@link #sync} returns when all
- * that was written and truncated before is on the device (fdatasync). Errors: {@link IOException};
- * after a failed {@link #sync} nothing is known about what was written since the last one.
+ * <p>{@link #sync} makes all earlier writes and truncations durable (fdatasync). If it fails,
+ * everything since the last successful sync may be lost.
  */
 public interface DiskFile extends Closeable {
 
   long size() throws IOException;
 
-  /** Writes all that remains in {@code source} at {@code position}. */
+  /** Writes all remaining bytes of {@code source} at {@code position}. */
   void write(ByteBuffer source, long position) throws IOException;
 
   /**
-   * Returns the bytes read, perhaps fewer than asked for, or -1 at the end of the file. What the
-   * device cannot read any more is 0xFF: damage, for whoever checks what he reads.
+   * Returns the number of bytes read, or -1 at the end of the file. Bad blocks read as 0xFF; see
+   * {@link BadBlockReader}.
    */
   int read(ByteBuffer target, long position) throws IOException;
 
-  /** Whether a read of this open file came upon something that the device cannot read any more. */
+  /** Returns whether a read through this object has hit a bad block. */
   boolean hasBadBlocks();
 
   void sync() throws IOException;
 
   void truncate(long size) throws IOException;
 
-  /** Sends bytes to a channel without copying them through the process; may send fewer. */
+  /** Sends up to {@code count} bytes with zero copy (sendfile) and returns the number sent. */
   long transferTo(long position, long count, WritableByteChannel target) throws IOException;
 
-  /** The channel behind the file, for zero-copy sends; null if there is none. */
+  /** Returns the underlying channel, or null if the file does not support zero copy. */
   FileChannel channelOrNull();
 
-  /** Fills {@code target}; false if the file ends before. */
+  /** Fills {@code target}. Returns false if the file ends first. */
   default boolean readFully(ByteBuffer target, long position) throws IOException {
     long at = position;
     while (target.hasRemaining()) {

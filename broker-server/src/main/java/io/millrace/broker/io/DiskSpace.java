@@ -8,37 +8,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * How much room is left on the disk of a broker's data, as a state that everybody asks before it
- * writes much:
+ * Tracks the free space of the data directory and decides which writes to admit.
  *
  * <pre>
- * ROOMY     everything goes
- * LOW       below {@code lowBytes}: no records from producers, no new topics
- * CRITICAL  below {@code criticalBytes}: followers take only the records that leaders have in
- *           their logs already, see {@link #admitsReplicated}; no checkpoints. What makes room
- *           again still works: deleting topics and records, elections, metadata
+ * NORMAL    all writes
+ * LOW       no produced records and no new topics
+ * CRITICAL  in addition, no checkpoints and only limited replication
  * </pre>
  *
- * <p>Owns: the file {@code reserve}, which holds space that is given back to the file system in
- * CRITICAL, so that what makes room has room itself, and taken again when there is enough. A part
- * of it stays for {@link #releaseReserveForStartup}: a broker that dies on a full disk has to start
- * there.
+ * <p>Deletions, elections and metadata changes work at every level. They need space too, so a
+ * {@code reserve} file holds some back until the level is critical. Part of it is kept for
+ * restarting on a full disk.
  *
- * <p>Threads: {@link #check} by one; the rest any, without blocking, except that {@link #admits}
- * asks the file system when much was written since the last look, which touches no disk.
+ * <p>Thread-safe, except that only one thread may call {@link #check}.
  */
 public final class DiskSpace {
 
-  /** Ordered from good to bad. */
+  /** Ordered by increasing severity. */
   public enum Level {
     NORMAL,
     LOW,
     CRITICAL
   }
 
-  /**
-   * @param reserveBytes size of the reserve, 0 = none
-   */
+  /** The free-space thresholds of the levels, and the size of the reserve (0 for none). */
   public record Limits(long lowBytes, long criticalBytes, long reserveBytes) {
 
     private static final long MAX_LOW_BYTES = 1L << 30;
@@ -47,32 +40,30 @@ public final class DiskSpace {
     public Limits {
       if (criticalBytes < 1 || lowBytes < criticalBytes || reserveBytes < 0) {
         throw new IllegalArgumentException(
-            "disk limits of "
-                + lowBytes
-                + " (low), "
-                + criticalBytes
-                + " (critical) and "
-                + reserveBytes
-                + " bytes (reserve): low must be at least critical, critical at least 1");
+            String.format(
+                "Disk limits must satisfy low (%s) >= critical (%s) >= 1 and reserve (%s) >= 0",
+                lowBytes, criticalBytes, reserveBytes));
       }
     }
 
-    /** A tenth of the disk and at most a gibibyte is little. */
+    /**
+     * Returns the default limits: space is low below 10% of the disk or 1 GiB, whichever is less.
+     */
     public static Limits forDiskOf(long totalBytes) {
       return withLow(Math.max(4, Math.min(MAX_LOW_BYTES, totalBytes / 10)));
     }
 
-    /** What of the reserve only a start may use. */
+    /** Returns the part of the reserve that only startup may release. */
     public long startupReserveBytes() {
       return Math.min(STARTUP_BYTES, reserveBytes / 2);
     }
 
-    /** What is not given to records, but kept for the entries that make room. */
+    /** Returns the free space that replicated records must leave for control entries. */
     long controlReserveBytes() {
       return reserveBytes / 4;
     }
 
-    /** With the other limits in proportion. */
+    /** Derives the other limits from the low threshold. */
     public static Limits withLow(long low) {
       return new Limits(low, low / 4, Math.min(MAX_RESERVE_BYTES, low / 4));
     }
@@ -84,7 +75,7 @@ public final class DiskSpace {
 
   private static final int CHUNK_BYTES = 1 << 20;
 
-  /** What a start writes: at most two new votes files and some small ones. */
+  /** Enough for startup to rewrite both hard state files and a few small files. */
   private static final int STARTUP_BYTES = 3 << 20;
 
   private final Disk disk;
@@ -94,7 +85,7 @@ public final class DiskSpace {
   private volatile long freeBytes = Long.MAX_VALUE;
   private volatile Level level = Level.NORMAL;
   private volatile Runnable listener = () -> {};
-  private boolean reserved; // of the one that calls check
+  private boolean reserved; // confined to the thread that calls check
 
   public DiskSpace(Disk disk, Path directory, Limits limits) {
     this.disk = disk;
@@ -102,19 +93,16 @@ public final class DiskSpace {
     this.limits = limits;
   }
 
-  /**
-   * Gives the reserve back if there is hardly a byte left, so that a broker can start; only by the
-   * one that holds the directory's lock.
-   */
+  /** Deletes the reserve if the disk is too full to start. The caller holds the directory lock. */
   public static void releaseReserveForStartup(Disk disk, Path directory) throws IOException {
     Path reserve = directory.resolve(RESERVE_FILE);
     if (disk.exists(reserve) && disk.usableBytes(directory) < STARTUP_BYTES) {
       disk.delete(reserve);
-      LOG.warn("{}: the disk is full; the reserve was given back to start", directory);
+      LOG.warn("The disk of {} is full; released the reserve in order to start", directory);
     }
   }
 
-  /** Calls it after each change of the level, on the thread that found it; it must not block. */
+  /** Sets a non-blocking listener that runs on the thread that detects a change of level. */
   public void onChange(Runnable newListener) {
     listener = newListener;
   }
@@ -127,18 +115,18 @@ public final class DiskSpace {
     return level;
   }
 
-  /** At the last look; what was admitted since is not subtracted. */
+  /** Returns the free space at the last refresh. */
   public long freeBytes() {
     return freeBytes;
   }
 
-  /** True if records may be appended; they count as written from now on. */
+  /** Returns whether produced records may be appended, and counts them as written. */
   public boolean admits(int bytes) {
     if (level != Level.NORMAL) {
       return false;
     }
     long since = admittedSinceRefresh.addAndGet(bytes);
-    // Other brokers may write to the same disk: look again long before our own share is used up.
+    // Other processes may share the disk, so refresh long before the headroom is used up.
     if (since > (freeBytes - limits.lowBytes()) / 8) {
       refresh();
     }
@@ -146,11 +134,11 @@ public final class DiskSpace {
   }
 
   /**
-   * True if a follower may append so many bytes of records.
+   * Returns whether a follower may append this many bytes of records.
    *
-   * <p>Also in CRITICAL, as long as most of the reserve is there: a leader commits nothing before
-   * what its log has already, not even that records go. A new one could not begin its term. Leaders
-   * stop to take records when a majority is not ROOMY, so this is not much.
+   * <p>This can be true at the critical level, because a leader cannot commit a deletion before the
+   * records already in its log. Their volume is small: leaders reject new records once a majority
+   * is low on space.
    */
   public boolean admitsReplicated(long bytes) {
     if (level != Level.CRITICAL) {
@@ -159,12 +147,12 @@ public final class DiskSpace {
     try {
       return disk.usableBytes(directory) - bytes >= limits.controlReserveBytes();
     } catch (IOException e) {
-      LOG.warn("{}: free space cannot be read: {}", directory, e.getMessage());
+      LOG.warn("Failed to read the free space of {}: {}", directory, e.getMessage());
       return false;
     }
   }
 
-  /** Looks at the disk and takes or gives back the reserve. Call it every second or so. */
+  /** Refreshes the level and allocates or releases the reserve. Call it about once per second. */
   public void check() {
     refresh();
     try {
@@ -176,7 +164,7 @@ public final class DiskSpace {
         allocateReserve();
       }
     } catch (IOException e) {
-      LOG.warn("{}: the disk reserve cannot be changed: {}", directory, e.getMessage());
+      LOG.warn("Failed to resize the disk reserve in {}: {}", directory, e.getMessage());
     }
   }
 
@@ -185,20 +173,20 @@ public final class DiskSpace {
       admittedSinceRefresh.set(0);
       freeBytes = disk.usableBytes(directory);
     } catch (IOException e) {
-      LOG.warn("{}: free space cannot be read: {}", directory, e.getMessage());
+      LOG.warn("Failed to read the free space of {}: {}", directory, e.getMessage());
       return;
     }
     Level now = levelOf(freeBytes);
     if (now != level) {
-      LOG.warn("{}: disk space is {}: {} bytes are free", directory, now, freeBytes);
+      LOG.warn("Disk space of {} is now {} ({} bytes free)", directory, now, freeBytes);
       level = now;
       listener.run();
     }
   }
 
-  /** Somewhat more room is needed to get better than to stay so: it must not flap. */
+  /** Applies hysteresis, so that the level does not flap around a threshold. */
   private Level levelOf(long free) {
-    // The reserve is part of what is free then; with it alone nothing is better.
+    // Releasing the reserve must not be enough to leave the critical level.
     long lowThreshold =
         limits.criticalBytes() + Math.max(limits.criticalBytes() / 2, limits.reserveBytes());
     if (free < limits.criticalBytes() || level == Level.CRITICAL && free < lowThreshold) {
@@ -230,11 +218,11 @@ public final class DiskSpace {
       file.truncate(limits.startupReserveBytes());
       file.sync();
     }
-    LOG.warn("{}: the disk is full; the reserve was given back", directory);
+    LOG.warn("The disk of {} is full; released the reserve", directory);
     freeBytes = disk.usableBytes(directory);
   }
 
-  /** Written in full, since a file with holes reserves nothing. A half one is made longer. */
+  /** Writes every byte, because a sparse file would reserve nothing. */
   private void allocateReserve() throws IOException {
     try (DiskFile file = disk.open(reserve(), true)) {
       long size = file.size();

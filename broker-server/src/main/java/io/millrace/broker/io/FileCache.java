@@ -1,6 +1,7 @@
 package io.millrace.broker.io;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
 import java.util.HashSet;
@@ -11,19 +12,28 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The open files of one log. A file is opened when somebody needs it, stays open while it is used,
- * and is among the {@code maxIdle} most recently used ones kept open after that.
+ * The open files of one log. Files open on demand and stay open while in use. The {@code maxIdle}
+ * most recently used ones stay open afterwards.
  *
- * <p>Threads: any; the lock is held while a file is opened or closed, never during other I/O.
+ * <p>Thread-safe. The lock is held while a file is opened or closed, but not during other I/O.
  */
 public final class FileCache {
 
   private static final Logger LOG = LoggerFactory.getLogger(FileCache.class);
 
+  /** An operation on an open file. */
+  public interface FileFunction<T> {
+    T apply(DiskFile file) throws IOException;
+  }
+
+  private interface FileAction {
+    void run(DiskFile file) throws IOException;
+  }
+
   private final Disk disk;
   private final int maxIdle;
   private final Set<Handle> idle = new LinkedHashSet<>();
-  private final Set<Handle> openHandles = new HashSet<>();
+  private final Set<Handle> open = new HashSet<>();
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {
@@ -31,89 +41,28 @@ public final class FileCache {
     this.maxIdle = maxIdle;
   }
 
+  /** Returns a new handle without opening the file. */
   public Handle of(Path path) {
     return new Handle(path);
   }
 
-  /** Opens nothing any more and closes everything but what is lent, which ends with its return. */
+  public synchronized int openFiles() {
+    return open.size();
+  }
+
+  /** Closes all files and opens no more. Acquired files close when they are released. */
   public synchronized void closeAll() {
     closed = true;
-    idle.clear();
-    for (Handle handle : List.copyOf(openHandles)) {
-      handle.users = handle.lent;
-      if (handle.lent == 0) {
-        close(handle);
-      }
-    }
+    List.copyOf(open).forEach(Handle::retire);
   }
 
-  public synchronized int openFiles() {
-    return openHandles.size();
-  }
-
-  /** Opens the file if needed and keeps it open until as many releases. */
-  private synchronized DiskFile acquire(Handle handle, boolean create) throws IOException {
-    if (handle.file == null) {
-      if (closed) {
-        throw new ClosedChannelException();
-      }
-      handle.file = disk.open(handle.path, create);
-      openHandles.add(handle);
-    }
-    idle.remove(handle);
-    handle.users++;
-    return handle.file;
-  }
-
-  private synchronized void release(Handle handle) {
-    if (handle.users <= 0) {
-      throw new IllegalStateException(handle.path + " is released more often than acquired");
-    }
-    if (--handle.users > 0) {
-      return;
-    }
-    if (handle.retired || closed) {
-      close(handle);
-      return;
-    }
-    idle.add(handle);
-    if (idle.size() > maxIdle) {
-      Handle eldest = idle.iterator().next();
-      idle.remove(eldest);
-      close(eldest);
-    }
-  }
-
-  private synchronized void retire(Handle handle) {
-    handle.retired = true;
-    idle.remove(handle);
-    if (handle.users == 0) {
-      close(handle);
-    }
-  }
-
-  private void close(Handle handle) {
-    DiskFile file = handle.file;
-    handle.file = null;
-    if (file == null) {
-      return;
-    }
-    openHandles.remove(handle);
-    try {
-      file.close();
-    } catch (IOException e) {
-      // All that matters was synced before; a failed close loses only the descriptor.
-      LOG.warn("{} was not closed properly", handle.path, e);
-    }
-  }
-
-  /** One file, open or not. */
+  /** A reference-counted file. Its I/O methods behave like those of {@link DiskFile}. */
   public final class Handle {
 
     private final Path path;
     private DiskFile file;
-    private int users;
-    private int lent;
+    private int references;
+    private boolean pinned;
     private boolean retired;
 
     private Handle(Path path) {
@@ -124,37 +73,115 @@ public final class FileCache {
       return path;
     }
 
+    /** Keeps the file open until {@link #release}, even if it is deleted or the cache is closed. */
     public DiskFile acquire() throws IOException {
-      return FileCache.this.acquire(this, false);
-    }
-
-    public DiskFile acquireOrCreate() throws IOException {
-      return FileCache.this.acquire(this, true);
-    }
-
-    public void release() {
-      FileCache.this.release(this);
-    }
-
-    /** As {@link #acquire}, for a user who may keep it longer than the log is open. */
-    public DiskFile retain() throws IOException {
       synchronized (FileCache.this) {
-        DiskFile lentFile = acquire();
-        lent++;
-        return lentFile;
+        ensureOpen(false);
+        references++;
+        return file;
       }
     }
 
-    public void releaseRetained() {
+    public void release() {
       synchronized (FileCache.this) {
-        lent--;
+        if (references == 0) {
+          throw new IllegalStateException(path + " was released more often than acquired");
+        }
+        references--;
+        evictIfUnused();
+      }
+    }
+
+    /** Keeps the file open until it is unpinned or retired. Idempotent. */
+    public void pin(boolean create) throws IOException {
+      synchronized (FileCache.this) {
+        ensureOpen(create);
+        pinned = true;
+      }
+    }
+
+    public void unpin() {
+      synchronized (FileCache.this) {
+        pinned = false;
+        evictIfUnused();
+      }
+    }
+
+    /** Closes the file as soon as the last reference is released. */
+    public void retire() {
+      synchronized (FileCache.this) {
+        retired = true;
+        unpin();
+      }
+    }
+
+    /** Applies a function while keeping the file open. */
+    public <T> T apply(FileFunction<T> function) throws IOException {
+      DiskFile acquired = acquire();
+      try {
+        return function.apply(acquired);
+      } finally {
         release();
       }
     }
 
-    /** Closes the file when its last user is done; it can be opened again after that. */
-    public void retire() {
-      FileCache.this.retire(this);
+    private void run(FileAction action) throws IOException {
+      DiskFile acquired = acquire();
+      try {
+        action.run(acquired);
+      } finally {
+        release();
+      }
+    }
+
+    public boolean readFully(ByteBuffer target, long position) throws IOException {
+      return apply(acquired -> acquired.readFully(target, position));
+    }
+
+    public void write(ByteBuffer source, long position) throws IOException {
+      run(acquired -> acquired.write(source, position));
+    }
+
+    public void truncate(long size) throws IOException {
+      run(acquired -> acquired.truncate(size));
+    }
+
+    public void sync() throws IOException {
+      run(DiskFile::sync);
+    }
+
+    private void ensureOpen(boolean create) throws IOException {
+      if (file == null) {
+        if (closed) {
+          throw new ClosedChannelException();
+        }
+        file = disk.open(path, create);
+        open.add(this);
+      }
+      idle.remove(this);
+    }
+
+    private void evictIfUnused() {
+      if (file == null || pinned || references > 0) {
+        return;
+      }
+      if (retired) {
+        close();
+      } else if (idle.add(this) && idle.size() > maxIdle) {
+        idle.iterator().next().close();
+      }
+    }
+
+    private void close() {
+      idle.remove(this);
+      open.remove(this);
+      try {
+        file.close();
+      } catch (IOException e) {
+        // Durability comes from fsync, so a failed close loses only the descriptor.
+        LOG.warn("Failed to close {}", path, e);
+      }
+      file = null;
     }
   }
 }

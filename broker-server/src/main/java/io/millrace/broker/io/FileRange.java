@@ -1,4 +1,4 @@
 package io.millrace.broker.io;
 
-/** Bytes of a file to be sent as they are. */
+/** A byte range of an open file. */
 public record FileRange(DiskFile file, long position, int length) {}

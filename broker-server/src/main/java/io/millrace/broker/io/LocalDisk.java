@@ -3,6 +3,7 @@ package io.millrace.broker.io;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -11,11 +12,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
-/**
- * The real disk.
- *
- * <p>Owns: the shared write buffers. Threads: any.
- */
+/** The local file system. Thread-safe. */
 public final class LocalDisk implements Disk {
 
   private static final Path LINUX_BOOT_ID = Path.of("/proc/sys/kernel/random/boot_id");
@@ -24,38 +21,54 @@ public final class LocalDisk implements Disk {
   private final WriteBufferPool writeBuffers =
       new WriteBufferPool(WriteBufferPool.DEFAULT_COUNT, WriteBufferPool.DEFAULT_BYTES);
   private final String bootId;
+  private final boolean writable;
 
   public LocalDisk() {
+    this(true);
+  }
+
+  /**
+   * Returns a disk that rejects every modification, for tools that read a running broker's files.
+   */
+  public static LocalDisk readOnly() {
+    return new LocalDisk(false);
+  }
+
+  private LocalDisk(boolean writable) {
+    this.writable = writable;
     try {
       bootId =
           Files.isReadable(LINUX_BOOT_ID) ? Files.readString(LINUX_BOOT_ID).strip() : macBootId();
     } catch (IOException e) {
-      throw new UncheckedIOException("the boot id of this machine cannot be read", e);
+      throw new UncheckedIOException("Cannot read the boot id of this machine", e);
     }
   }
 
-  /** macOS names no boot, but the time of it does as well. */
   private static String macBootId() throws IOException {
     Process process = new ProcessBuilder("sysctl", "-n", "kern.bootsessionuuid").start();
     try {
       if (!process.waitFor(BOOT_ID_WAIT_SECONDS, TimeUnit.SECONDS)) {
         process.destroyForcibly();
-        throw new IOException("sysctl did not answer in " + BOOT_ID_WAIT_SECONDS + " s");
+        throw new IOException("sysctl timed out after " + BOOT_ID_WAIT_SECONDS + " s");
       }
-      String output = new String(process.getInputStream().readAllBytes()).strip();
+      String output =
+          new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
       if (process.exitValue() != 0 || output.isEmpty()) {
-        throw new IOException("sysctl kern.bootsessionuuid ended with " + process.exitValue());
+        throw new IOException("sysctl kern.bootsessionuuid exited with " + process.exitValue());
       }
       return output;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new IOException("interrupted while asking for the boot id", e);
+      throw new IOException("Interrupted while reading the boot id", e);
     }
   }
 
   @Override
   public DiskFile open(Path path, boolean create) throws IOException {
-    return new LocalFile(path, create);
+    if (create) {
+      checkWritable();
+    }
+    return new LocalFile(path, create, writable);
   }
 
   @Override
@@ -79,6 +92,7 @@ public final class LocalDisk implements Disk {
 
   @Override
   public void createDirectory(Path directory) throws IOException {
+    checkWritable();
     Path parent = directory.toAbsolutePath().getParent();
     if (parent != null && !Files.isDirectory(parent)) {
       createDirectory(parent);
@@ -91,11 +105,13 @@ public final class LocalDisk implements Disk {
 
   @Override
   public void delete(Path path) throws IOException {
+    checkWritable();
     Files.delete(path);
   }
 
   @Override
   public void rename(Path from, Path to) throws IOException {
+    checkWritable();
     Files.move(from, to, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
@@ -124,5 +140,11 @@ public final class LocalDisk implements Disk {
   @Override
   public WriteBufferPool writeBuffers() {
     return writeBuffers;
+  }
+
+  private void checkWritable() {
+    if (!writable) {
+      throw new IllegalStateException("The disk is read-only");
+    }
   }
 }

@@ -12,12 +12,11 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
 
 /**
- * A file of the real disk.
+ * A file on the local file system. Thread-safe.
  *
- * <p>Threads: any. A {@link FileChannel} closes itself for everybody when one of its users is
- * interrupted; reads and writes at a position can be repeated, so they go on with a new channel to
- * the same file and leave the interrupt to the caller. An interrupted fsync is not repeated: it may
- * hide a real error.
+ * <p>Interrupting one thread closes a {@link FileChannel} for all threads. Positional reads and
+ * writes are idempotent, so they reopen the channel, retry and restore the interrupt. An
+ * interrupted fsync is not retried, because that could hide a real error.
  */
 final class LocalFile implements DiskFile {
 
@@ -26,24 +25,28 @@ final class LocalFile implements DiskFile {
   }
 
   private final Path path;
+  private final boolean writable;
   private final Object fileKey;
   private final BadBlockReader blocks;
   private volatile FileChannel channel;
   private boolean closed;
 
-  LocalFile(Path path, boolean create) throws IOException {
+  LocalFile(Path path, boolean create, boolean writable) throws IOException {
+    this.writable = writable;
     this.path = path;
     this.channel =
         create
             ? FileChannel.open(
                 path, StandardOpenOption.READ, StandardOpenOption.WRITE, StandardOpenOption.CREATE)
-            : reopenedChannel(path);
+            : openExisting();
     this.fileKey = fileKey(path);
     this.blocks = new BadBlockReader(path, this, this::readDevice);
   }
 
-  private static FileChannel reopenedChannel(Path path) throws IOException {
-    return FileChannel.open(path, StandardOpenOption.READ, StandardOpenOption.WRITE);
+  private FileChannel openExisting() throws IOException {
+    return writable
+        ? FileChannel.open(path, StandardOpenOption.READ, StandardOpenOption.WRITE)
+        : FileChannel.open(path, StandardOpenOption.READ);
   }
 
   private static Object fileKey(Path path) throws IOException {
@@ -79,8 +82,8 @@ final class LocalFile implements DiskFile {
     if (channel != broken) {
       return;
     }
-    FileChannel fresh = reopenedChannel(path);
-    // The name may belong to another file by now.
+    FileChannel fresh = openExisting();
+    // The path may refer to a different file by now.
     if (fileKey != null && !fileKey.equals(fileKey(path))) {
       fresh.close();
       throw cause;
@@ -159,7 +162,7 @@ final class LocalFile implements DiskFile {
     } catch (ClosedChannelException e) {
       throw e;
     } catch (IOException e) {
-      // Perhaps of the file; if it was the target, that fails again.
+      // The cause may be a bad block, which read() handles. A broken target fails again.
       ByteBuffer part = ByteBuffer.allocate((int) Math.min(count, BadBlockReader.BLOCK_BYTES));
       return read(part, position) <= 0 ? 0 : target.write(part.flip());
     }

@@ -3,14 +3,10 @@ package io.millrace.broker.io;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
-/**
- * Who waits until something of one replica is on its disk, and for how long.
- *
- * <p>Threads: any.
- */
+/** Tracks a replica's disk operations in progress, to detect a hung disk. Thread-safe. */
 public final class PendingIo {
 
-  /** Goes on until it is closed. */
+  /** An operation that is in progress until it is closed. */
   public final class Operation implements AutoCloseable {
     private final long startNanos = System.nanoTime();
 
@@ -28,7 +24,7 @@ public final class PendingIo {
     return operation;
   }
 
-  /** What the longest wait has taken until now; 0 = nobody waits. */
+  /** Returns the age of the oldest operation in progress, or 0 if there is none. */
   public long longestNanos() {
     long longest = 0;
     for (Operation operation : operations) {

@@ -2,61 +2,60 @@ package io.millrace.broker.io;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 
 /**
- * Where files go that the log cannot use and must not delete: {@code aside-<n>/} in its directory,
- * a new one for each occasion.
- *
- * <p>Durability: each move is durable before the next.
+ * Keeps files that the broker can no longer use but must not delete. Each instance creates a new
+ * subdirectory, {@code aside-<n>}, on first use. Not thread-safe.
  */
 public final class Quarantine {
 
   private static final String PREFIX = "aside-";
 
   private final Disk disk;
-  private final Path directory;
-  private Path target;
+  private final Path parent;
+  private Path directory;
 
-  public Quarantine(Disk disk, Path directory) {
+  public Quarantine(Disk disk, Path parent) {
     this.disk = disk;
-    this.directory = directory;
+    this.parent = parent;
   }
 
-  /** Moves a file if it exists; its new place, or null. */
+  /** Durably moves a file into quarantine. Returns its new path, or null if it does not exist. */
   public Path move(Path file) throws IOException {
     if (!disk.exists(file)) {
       return null;
     }
-    if (target == null) {
-      target = directory.resolve(PREFIX + next());
-      disk.createDirectory(target);
+    if (directory == null) {
+      int number = 1;
+      while (disk.exists(parent.resolve(PREFIX + number))) {
+        number++;
+      }
+      directory = parent.resolve(PREFIX + number);
+      disk.createDirectory(directory);
     }
-    Path place = target.resolve(file.getFileName());
-    disk.rename(file, place);
-    // The new name first: a crash must not leave the file without any.
-    disk.syncDirectory(target);
+    Path target = directory.resolve(file.getFileName());
+    disk.rename(file, target);
+    // Sync the new name first, so that a crash cannot leave the file without any name.
     disk.syncDirectory(directory);
-    return place;
-  }
-
-  /** Null if nothing was moved. */
-  public Path directory() {
+    disk.syncDirectory(parent);
     return target;
   }
 
-  private int next() throws IOException {
-    int next = 1;
-    for (Path each : disk.list(directory)) {
-      String name = each.getFileName().toString();
-      if (name.startsWith(PREFIX)) {
-        try {
-          next = Math.max(next, Integer.parseInt(name.substring(PREFIX.length())) + 1);
-        } catch (NumberFormatException e) {
-          // Not one of ours, so its name cannot collide with the next number.
-          continue;
-        }
+  /** Moves the files that exist, last first, so that a crash leaves a prefix of them in place. */
+  public List<Path> moveInReverse(List<Path> files) throws IOException {
+    List<Path> moved = new ArrayList<>();
+    for (int i = files.size() - 1; i >= 0; i--) {
+      if (disk.exists(files.get(i))) {
+        moved.add(move(files.get(i)));
       }
     }
-    return next;
+    return moved;
+  }
+
+  /** Returns the quarantine directory, or null if nothing was moved. */
+  public Path directory() {
+    return directory;
   }
 }

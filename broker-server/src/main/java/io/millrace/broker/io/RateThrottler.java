@@ -3,34 +3,30 @@ package io.millrace.broker.io;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
 /**
- * Keeps work to a number of bytes per second, evenly, all users together: time in which nothing was
- * done is not made up for.
- *
- * <p>Threads: any; whoever comes first goes first. Errors: {@link InterruptedIOException} if
- * interrupted while it waits.
+ * Limits the combined byte rate of all callers, in arrival order. Idle time does not build up
+ * credit for a burst. Thread-safe; an interrupt causes an {@link InterruptedIOException}.
  */
 public final class RateThrottler implements Throttler {
 
-  /** {@link TimeUnit#sleep}, or what a test puts in its place. */
+  /** Sleeps. Tests replace it together with the clock. */
   public interface Sleeper {
     void sleepNanos(long nanos) throws InterruptedException;
   }
 
   private static final double NANOS_PER_SECOND = 1e9;
 
-  /** Who gives up waits for at most so long; before a large segment the whole is minutes. */
+  /** Bounds how long a cancellation goes unnoticed. */
   private static final long MAX_SLEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
   private final double nanosPerByte;
   private final LongSupplier nanoClock;
   private final Sleeper sleeper;
-  private final ReentrantLock lock = new ReentrantLock();
-  private long freeAtNanos; // guarded by lock
+
+  private long freeAtNanos; // guarded by this
 
   public RateThrottler(long bytesPerSecond, LongSupplier nanoClock, Sleeper sleeper) {
     if (bytesPerSecond < 1) {
@@ -52,7 +48,7 @@ public final class RateThrottler implements Throttler {
     await(bytes, () -> false);
   }
 
-  /** Returns when so many bytes may be moved, or soon after {@code over} says that none will be. */
+  /** Blocks until {@code bytes} may be transferred or the caller is cancelled. */
   public void await(long bytes, BooleanSupplier cancelled) throws InterruptedIOException {
     long waitNanos = reserve(bytes);
     while (waitNanos > 0 && !cancelled.getAsBoolean()) {
@@ -67,16 +63,11 @@ public final class RateThrottler implements Throttler {
     }
   }
 
-  /** Takes the next free time for so many bytes; how long it is until then. */
-  private long reserve(long bytes) {
-    lock.lock();
-    try {
-      long now = nanoClock.getAsLong();
-      long waitNanos = Math.max(0, freeAtNanos - now);
-      freeAtNanos = now + waitNanos + (long) (bytes * nanosPerByte);
-      return waitNanos;
-    } finally {
-      lock.unlock();
-    }
+  /** Reserves the next free time slot and returns the nanoseconds until it starts. */
+  private synchronized long reserve(long bytes) {
+    long now = nanoClock.getAsLong();
+    long waitNanos = Math.max(0, freeAtNanos - now);
+    freeAtNanos = now + waitNanos + (long) (bytes * nanosPerByte);
+    return waitNanos;
   }
 }

@@ -3,18 +3,13 @@ package io.millrace.broker.io;
 import java.io.IOException;
 
 /**
- * Asked before every read of a long walk: to keep it to so many bytes per second, to show how far
- * it is, or to end it by an exception.
- *
- * <p>Threads: that of the walk.
+ * Called before each read of a long scan. It may block to limit the rate, report progress, or throw
+ * to cancel the scan.
  */
 @FunctionalInterface
 public interface Throttler {
 
   Throttler NONE = bytes -> {};
 
-  /**
-   * @param bytes that are about to be read
-   */
   void beforeRead(int bytes) throws IOException;
 }

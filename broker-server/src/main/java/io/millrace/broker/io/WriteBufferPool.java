@@ -5,16 +5,14 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Semaphore;
 
 /**
- * Direct buffers in which appends are gathered.
- *
- * <p>Owns: at most {@code count} buffers, made when first needed and kept. Threads: any; a thread
- * waits while all are taken. They are held for a copy and a write, never for an fsync.
+ * A bounded pool of lazily allocated direct buffers for appends. Thread-safe; {@link #acquire}
+ * blocks while all are in use. A buffer is held during a write but never during an fsync.
  */
 public final class WriteBufferPool {
 
   public static final int DEFAULT_COUNT = 16;
 
-  /** Large enough for few calls, small enough to stay in a processor's cache. */
+  /** Large enough to need few system calls, and small enough for the CPU cache. */
   public static final int DEFAULT_BYTES = 256 * 1024;
 
   private final Semaphore free;

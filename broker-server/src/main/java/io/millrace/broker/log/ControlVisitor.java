@@ -2,12 +2,10 @@ package io.millrace.broker.log;
 
 import java.nio.ByteBuffer;
 
-/** Sees the control batches of a log, in order. */
+/** Receives the control batches of a log in order. */
 @FunctionalInterface
 public interface ControlVisitor {
 
-  /**
-   * @param batch a whole batch with the base offset and term it is stored with; the visitor's own
-   */
+  /** Receives one batch with its stored base offset and term. The visitor may keep the buffer. */
   void visit(long index, long term, ByteBuffer batch);
 }

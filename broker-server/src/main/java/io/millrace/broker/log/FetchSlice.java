@@ -5,10 +5,11 @@ import io.millrace.broker.io.FileRange;
 import java.util.List;
 
 /**
- * Whole record batches in the order of their offsets, as regions of segment files.
+ * Consecutive record batches, described as ranges of segment files so that they can be sent with
+ * zero copy.
  *
- * <p>Owns: references that keep the files open. Threads: one at a time; {@link #release} exactly
- * once, by whoever sends it.
+ * <p>A slice keeps its files open. Its owner must call {@link #release} exactly once. Not
+ * thread-safe.
  */
 public final class FetchSlice {
 
@@ -51,26 +52,26 @@ public final class FetchSlice {
     return bytes == 0;
   }
 
-  /** Of the first batch, which may begin before the offset that was asked for. */
+  /** Returns the base offset of the first batch, which may precede the requested offset. */
   public long baseOffset() {
     return baseOffset;
   }
 
-  /** Behind the last batch; the offset that was asked for if there is none. */
+  /** Returns the offset after the last batch, or the requested offset if the slice is empty. */
   public long nextOffset() {
     return nextOffset;
   }
 
-  /** Term of the last batch, 0 if there is none. */
+  /** Returns the term of the last batch, or 0 if the slice is empty. */
   public int lastTerm() {
     return lastTerm;
   }
 
   public void release() {
     if (released) {
-      throw new IllegalStateException("the slice at offset " + baseOffset + " is released twice");
+      throw new IllegalStateException("The slice at offset " + baseOffset + " was released twice");
     }
     released = true;
-    handles.forEach(FileCache.Handle::releaseRetained);
+    handles.forEach(FileCache.Handle::release);
   }
 }

@@ -1,11 +1,11 @@
 package io.millrace.broker.log;
 
-/** When an append is on the device. */
+/** Determines when appended entries are fsynced. */
 public enum FsyncPolicy {
-  /** Before it returns. */
+  /** Before the append returns. */
   ALWAYS,
-  /** At most one interval after it returned; the owner of the log calls {@code sync}. */
+  /** Periodically, by the owner of the log. */
   INTERVAL,
-  /** Whenever the operating system writes back, or a checkpoint asks for it. */
+  /** Only at checkpoints and shutdown; otherwise the operating system decides. */
   OS
 }

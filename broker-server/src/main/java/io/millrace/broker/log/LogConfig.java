@@ -1,17 +1,15 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.log.segment.LogSegment;
 import java.util.Objects;
 
 /**
- * Settings of one log.
+ * The settings of one log.
  *
- * @param fsync when an append is on the device
- * @param fsyncIntervalMillis with {@link FsyncPolicy#INTERVAL}: the longest time that an append
- *     stays only in the page cache; the owner of the log keeps the timer
- * @param segmentBytes a segment that holds this much is closed and the next one begun; a batch
- *     larger than that has a segment of its own
- * @param segmentMillis a segment that holds records is closed when log time has moved so far since
- *     its begin; 0 = never
+ * @param fsyncIntervalMillis the period for {@link FsyncPolicy#INTERVAL}; the log's owner runs the
+ *     timer
+ * @param segmentBytes the size at which a segment rolls; a larger batch gets its own segment
+ * @param segmentMillis the age in log time at which a segment with records rolls; 0 for never
  */
 public record LogConfig(
     FsyncPolicy fsync, int fsyncIntervalMillis, long segmentBytes, long segmentMillis) {
@@ -19,8 +17,7 @@ public record LogConfig(
   public static final long DEFAULT_SEGMENT_BYTES = 256L << 20;
   public static final long MIN_SEGMENT_BYTES = 1 << 10;
 
-  /** Positions in a segment are 31 bits wide; this leaves room for one large batch. */
-  public static final long MAX_SEGMENT_BYTES = 1L << 30;
+  public static final long MAX_SEGMENT_BYTES = LogSegment.MAX_BYTES;
 
   public LogConfig {
     Objects.requireNonNull(fsync, "fsync");
@@ -43,7 +40,7 @@ public record LogConfig(
     }
   }
 
-  /** Without an age at which segments are closed. */
+  /** Creates a configuration whose segments roll only by size. */
   public LogConfig(FsyncPolicy fsync, int fsyncIntervalMillis, long segmentBytes) {
     this(fsync, fsyncIntervalMillis, segmentBytes, 0);
   }

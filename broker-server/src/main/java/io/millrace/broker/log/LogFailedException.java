@@ -2,10 +2,7 @@ package io.millrace.broker.log;
 
 import java.io.IOException;
 
-/**
- * A write or an fsync failed, now or before, and the log takes no more. Never retried: what the
- * failed call covered is unknown until the log has been opened again.
- */
+/** This or an earlier write or fsync failed. The log is read-only until it is reopened. */
 public final class LogFailedException extends IOException {
 
   private static final long serialVersionUID = 1;
@@ -21,10 +18,7 @@ public final class LogFailedException extends IOException {
     this.lastSynced = lastSynced;
   }
 
-  /**
-   * Of a log that could not be opened because the fsync of what was found failed: what is surely on
-   * disk; else null.
-   */
+  /** Returns the recovery point if the fsync failed while opening the log, otherwise null. */
   public RecoveryPoint lastSynced() {
     return lastSynced;
   }

@@ -1,13 +1,9 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.log.segment.CorruptIndexException;
-import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.HeaderIterator;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
-import io.millrace.broker.log.segment.SegmentFooter;
-import io.millrace.broker.log.segment.SegmentIndex;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
@@ -15,237 +11,134 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReferenceArray;
+import java.util.function.ToLongFunction;
 
 /**
- * Lookups in the segments of a view.
- *
- * <p>Owns: hints where the entries behind recently read ones begin, so that a replicator which
- * reads on needs no search. Threads: any; callers hold the log's structure lock shared, so that
- * nothing they see is cut off meanwhile.
+ * Finds batches by Raft index, offset or timestamp: a binary search in the sparse index, then a
+ * short scan of batch headers. Thread-safe; callers use {@link LogState#read}.
  */
 final class LogReader {
 
-  /** Limit of one decompressed batch when a record is looked up by time. */
   private static final int MAX_DECOMPRESSED_BYTES = 64 << 20;
-
   private static final int HINTS = 16;
-  private static final int ENTRIES_AT_ONCE = 64;
+  private static final int INDEX_READ_ENTRIES = 64;
 
+  /** The location of the entry after a recently read one, which saves replicators the search. */
   private record Hint(LogSegment segment, long index, long offset, int position) {}
 
   private final AtomicReferenceArray<Hint> hints = new AtomicReferenceArray<>(HINTS);
 
-  /** After entries were cut off; the caller holds the structure lock alone. */
-  void forgetHints() {
+  /** Called after a truncation, while readers are excluded. */
+  void clearHints() {
     for (int i = 0; i < HINTS; i++) {
       hints.set(i, null);
     }
   }
 
-  private void hint(LogSegment segment, HeaderIterator walk) {
-    long next = walk.index() + 1;
-    hints.set(
-        (int) (next % HINTS),
-        new Hint(segment, next, walk.nextOffset(), walk.position() + walk.size()));
-  }
-
-  /** The batch of an entry of the view. */
   ByteBuffer read(LogView view, long index) throws IOException {
-    int ordinal = view.segmentOfIndex(index);
-    LogSegment segment = view.segments()[ordinal];
-    DiskFile file = segment.log().acquire();
-    try {
-      HeaderIterator walk = locate(view, ordinal, file, index);
-      if (walk.term() != view.epochs().termAt(index)) {
-        throw walk.corrupt(
-            "term " + walk.term() + " where term " + view.epochs().termAt(index) + " was written");
-      }
-      ByteBuffer batch = walk.readBatch();
-      hint(segment, walk);
-      return batch;
-    } finally {
-      segment.log().release();
+    HeaderIterator batch = seek(view, index);
+    if (batch.term() != view.termAt(index)) {
+      throw batch.corruption("term " + batch.term() + " instead of " + view.termAt(index));
     }
+    ByteBuffer bytes = batch.readBatch();
+    LogSegment segment = view.fromIndex(index).get(0);
+    Hint next = new Hint(segment, index + 1, batch.nextOffset(), batch.position() + batch.size());
+    hints.set((int) (next.index % HINTS), next);
+    return bytes;
   }
 
-  /**
-   * Reads the batch that holds an offset and verifies its checksum.
-   *
-   * @throws CorruptLogException if it does not match
-   */
-  void verify(LogView view, long offset) throws IOException {
-    int ordinal = view.segmentOfOffset(offset);
-    LogSegment segment = view.segments()[ordinal];
-    DiskFile file = segment.log().acquire();
-    try {
-      IndexEntry entry = floor(segment, IndexEntry.OFFSET_FIELD, offset);
-      HeaderIterator walk = from(segment, file, entry, view.endPosition(ordinal));
-      while (walk.next()) {
-        if (walk.nextOffset() > offset) {
-          walk.readBatch();
-          return;
-        }
-      }
-      throw new CorruptIndexException(segment, "offset " + offset + " is not found in " + segment);
-    } finally {
-      segment.log().release();
-    }
-  }
-
-  long endOffset(LogView view, long index) throws IOException {
-    int ordinal = view.segmentOfIndex(index);
-    LogSegment segment = view.segments()[ordinal];
-    DiskFile file = segment.log().acquire();
-    try {
-      return locate(view, ordinal, file, index).nextOffset();
-    } finally {
-      segment.log().release();
-    }
-  }
-
-  /** A walk that stands at the batch of an entry. */
-  private HeaderIterator locate(LogView view, int ordinal, DiskFile file, long index)
-      throws IOException {
-    LogSegment segment = view.segments()[ordinal];
-    int end = view.endPosition(ordinal);
+  /** Returns an iterator positioned on an entry that the view contains. */
+  HeaderIterator seek(LogView view, long index) throws IOException {
+    LogSegment segment = view.fromIndex(index).get(0);
+    int end = view.endOf(segment).position();
     Hint hint = hints.get((int) (index % HINTS));
-    HeaderIterator walk;
-    if (hint != null && hint.index == index && hint.segment == segment) {
-      walk = new HeaderIterator(segment, file, hint.position, end, index, hint.offset, true);
-    } else {
-      IndexEntry entry = floor(segment, IndexEntry.INDEX_FIELD, index);
-      walk = from(segment, file, entry, end);
-    }
-    while (walk.next()) {
-      if (walk.index() == index) {
-        return walk;
+    HeaderIterator batch =
+        hint != null && hint.index == index && hint.segment == segment
+            ? new HeaderIterator(segment, hint.position, end, index, hint.offset, true)
+            : search(view, segment, IndexEntry::index, index);
+    while (batch.next()) {
+      if (batch.index() == index) {
+        return batch;
       }
     }
-    throw new CorruptIndexException(segment, "entry " + index + " is not found in " + segment);
+    throw new CorruptIndexException(segment, "entry " + index + " not found");
   }
 
-  private static HeaderIterator from(LogSegment segment, DiskFile file, IndexEntry entry, int end) {
-    return new HeaderIterator(
-        segment, file, entry.position(), end, entry.index(), entry.offset(), false);
-  }
-
-  /** The last entry of an index at or before a key that the segment certainly has. */
-  private static IndexEntry floor(LogSegment segment, int field, long key) throws IOException {
-    int ordinal = segment.index().floor(field, key);
-    IndexEntry entry = ordinal < 0 ? null : segment.index().entry(ordinal);
-    if (entry == null || entry.kind() == IndexEntry.END) {
-      throw new CorruptIndexException(
-          segment, "the index of " + segment + " does not know what the segment holds");
-    }
-    return entry;
-  }
-
-  /** A control batch that was found. */
-  record Control(long index, long term, ByteBuffer batch) {}
-
-  /** The first control batch from an entry on, null if there is none. */
-  Control nextControl(LogView view, long fromIndex) throws IOException {
-    long from = fromIndex;
-    for (int ordinal = view.segmentOfIndex(from); ordinal < view.segments().length; ordinal++) {
-      LogSegment segment = view.segments()[ordinal];
-      DiskFile file = segment.log().acquire();
-      try {
-        Control found =
-            from >= view.endIndex(ordinal) ? null : nextControl(view, ordinal, file, from);
-        if (found != null) {
-          return found;
-        }
-      } finally {
-        segment.log().release();
-      }
-      from = view.endIndex(ordinal);
-    }
-    return null;
-  }
-
-  private Control nextControl(LogView view, int ordinal, DiskFile file, long from)
-      throws IOException {
-    LogSegment segment = view.segments()[ordinal];
-    HeaderIterator walk = locate(view, ordinal, file, from);
-    if (!walk.isControl()) {
-      int end = view.endPosition(ordinal);
-      IndexEntry run = nextRunOfControl(segment, from, end);
-      if (run == null) {
-        return null;
-      }
-      walk = from(segment, file, run, end);
-      walk.next();
-    }
-    ByteBuffer batch = walk.readBatch();
-    hint(segment, walk);
-    return new Control(walk.index(), walk.term(), batch);
-  }
-
-  private static IndexEntry nextRunOfControl(LogSegment segment, long from, int end)
-      throws IOException {
-    SegmentIndex index = segment.index();
-    int at = index.floor(IndexEntry.INDEX_FIELD, from) + 1;
-    while (true) {
-      List<IndexEntry> entries = index.entries(at, ENTRIES_AT_ONCE);
-      for (IndexEntry entry : entries) {
-        if (entry.kind() == IndexEntry.END || entry.position() >= end) {
-          return null;
-        }
-        if (entry.kind() == IndexEntry.CONTROL) {
-          return entry;
-        }
-      }
-      if (entries.isEmpty()) {
-        return null;
-      }
-      at += entries.size();
-    }
-  }
-
-  /** The first record with at least a timestamp, between two offsets; null if there is none. */
-  OffsetAndTimestamp offsetForTimestamp(
-      LogView view, long timestamp, long fromOffset, long endOffset) throws IOException {
-    for (int ordinal = 0; ordinal < view.segments().length; ordinal++) {
-      LogSegment segment = view.segments()[ordinal];
-      if (segment.name().baseOffset() >= endOffset) {
-        return null;
-      }
-      SegmentFooter footer = segment.footer();
-      if (footer != null
-          && (footer.maxTimestamp() < timestamp || footer.nextOffset() <= fromOffset)) {
-        continue;
-      }
-      DiskFile file = segment.log().acquire();
-      try {
-        OffsetAndTimestamp found =
-            findTimestamp(view, ordinal, file, timestamp, fromOffset, endOffset);
-        if (found != null) {
-          return found;
-        }
-      } finally {
-        segment.log().release();
-      }
-    }
-    return null;
-  }
-
-  private static OffsetAndTimestamp findTimestamp(
-      LogView view, int ordinal, DiskFile file, long timestamp, long fromOffset, long endOffset)
-      throws IOException {
-    LogSegment segment = view.segments()[ordinal];
-    SegmentIndex index = segment.index();
-    int at = Math.max(0, index.floor(IndexEntry.MAX_TIMESTAMP_FIELD, timestamp - 1));
-    IndexEntry entry = index.entry(at);
-    int end = view.endPosition(ordinal);
-    if (entry == null || entry.kind() == IndexEntry.END || entry.position() >= end) {
+  /** Returns the batch that contains an offset, or null if the offset is out of range. */
+  static ByteBuffer readAtOffset(LogView view, long offset) throws IOException {
+    if (offset < view.logStartOffset() || offset >= view.logEndOffset()) {
       return null;
     }
-    HeaderIterator walk = from(segment, file, entry, end);
-    while (walk.next() && walk.offset() < endOffset) {
-      if (!walk.isControl() && walk.nextOffset() > fromOffset && walk.maxTimestamp() >= timestamp) {
-        OffsetAndTimestamp found = firstRecord(walk, timestamp, fromOffset, endOffset);
-        if (found != null) {
-          return found;
+    LogSegment segment = view.fromOffset(offset).get(0);
+    HeaderIterator batch = search(view, segment, IndexEntry::offset, offset);
+    while (batch.next()) {
+      if (batch.nextOffset() > offset) {
+        return batch.readBatch();
+      }
+    }
+    throw new CorruptIndexException(segment, "offset " + offset + " not found");
+  }
+
+  /** Starts at the last index entry whose field is at most {@code key}, or else the first one. */
+  private static HeaderIterator search(
+      LogView view, LogSegment segment, ToLongFunction<IndexEntry> field, long key)
+      throws IOException {
+    IndexEntry start = segment.index().entry(Math.max(0, segment.index().floor(field, key)));
+    if (start == null) {
+      throw new CorruptIndexException(segment, "no entries");
+    }
+    return new HeaderIterator(segment, start, view.endOf(segment).position());
+  }
+
+  /** Returns the first control batch at or after an index, or null. */
+  BatchEntry nextControl(LogView view, long fromIndex) throws IOException {
+    long index = fromIndex;
+    while (view.contains(index)) {
+      if (seek(view, index).isControl()) {
+        return new BatchEntry(index, view.termAt(index), read(view, index));
+      }
+      index = endOfRecordRun(view, index);
+    }
+    return null;
+  }
+
+  /** Uses only the index, which has an entry wherever control batches follow record batches. */
+  private static long endOfRecordRun(LogView view, long index) throws IOException {
+    LogSegment segment = view.fromIndex(index).get(0);
+    int ordinal = segment.index().floor(IndexEntry::index, index) + 1;
+    while (true) {
+      List<IndexEntry> entries = segment.index().entries(ordinal, INDEX_READ_ENTRIES);
+      if (entries.isEmpty()) {
+        return view.endOf(segment).index();
+      }
+      for (IndexEntry entry : entries) {
+        if (!entry.isRecords()) {
+          return entry.index();
+        }
+      }
+      ordinal += entries.size();
+    }
+  }
+
+  /** See {@link PartitionLog#offsetForTimestamp}. */
+  static OffsetAndTimestamp offsetForTimestamp(
+      LogView view, long timestamp, long fromOffset, long endOffset) throws IOException {
+    for (LogSegment segment : view.fromOffset(fromOffset)) {
+      IndexEntry end = view.endOf(segment);
+      if (end.recordBytes() == 0
+          || end.maxTimestamp() < timestamp
+          || segment.name().baseOffset() >= endOffset) {
+        continue;
+      }
+      HeaderIterator batch = search(view, segment, IndexEntry::maxTimestamp, timestamp - 1);
+      while (batch.next() && batch.offset() < endOffset) {
+        if (!batch.isControl()
+            && batch.nextOffset() > fromOffset
+            && batch.maxTimestamp() >= timestamp) {
+          OffsetAndTimestamp found = firstRecord(batch, timestamp, fromOffset);
+          if (found != null) {
+            return found.offset() < endOffset ? found : null;
+          }
         }
       }
     }
@@ -253,21 +146,17 @@ final class LogReader {
   }
 
   private static OffsetAndTimestamp firstRecord(
-      HeaderIterator walk, long timestamp, long fromOffset, long endOffset) throws IOException {
-    List<RecordView> records;
+      HeaderIterator batch, long timestamp, long fromOffset) throws IOException {
     try {
-      records = BatchReader.records(walk.readBatch(), MAX_DECOMPRESSED_BYTES);
-    } catch (InvalidBatchException e) {
-      // Only its writer knows what is inside: the reader decides, at the begin of the batch.
-      return new OffsetAndTimestamp(Math.max(walk.offset(), fromOffset), walk.maxTimestamp());
-    }
-    for (RecordView each : records) {
-      if (each.timestamp() >= timestamp
-          && each.offset() >= fromOffset
-          && each.offset() < endOffset) {
-        return new OffsetAndTimestamp(each.offset(), each.timestamp());
+      for (RecordView record : BatchReader.records(batch.readBatch(), MAX_DECOMPRESSED_BYTES)) {
+        if (record.timestamp() >= timestamp && record.offset() >= fromOffset) {
+          return new OffsetAndTimestamp(record.offset(), record.timestamp());
+        }
       }
+      return null;
+    } catch (InvalidBatchException e) {
+      // Older releases stored records unvalidated. Point at the batch and let the client report it.
+      return new OffsetAndTimestamp(Math.max(batch.offset(), fromOffset), batch.maxTimestamp());
     }
-    return null;
   }
 }

@@ -1,44 +1,60 @@
 package io.millrace.broker.log;
 
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.LogSegment;
-import io.millrace.broker.log.segment.SegmentHeader;
-import io.millrace.broker.log.segment.SegmentIndex;
 import io.millrace.broker.log.segment.SegmentName;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 
 /**
- * What the parts of one log share.
- *
- * <p>Threads: the writer publishes views; anybody reads them. {@link #structure} is held shared
- * while a view is read from, and alone for the moment in which entries disappear; never during an
- * fsync. Where several locks are taken, the order is writer, sync, structure.
+ * The state and locks shared by the parts of one {@link PartitionLog}. Locks are acquired in the
+ * order in which they are declared.
  */
 final class LogState {
 
-  /** Closed segments that stay open for the next reader. */
   private static final int MAX_IDLE_FILES = 4;
 
-  private final Disk disk;
-  private final Path directory;
-  private final LogIdentity identity;
-  private volatile LogConfig config;
-  private final LogListener listener;
-  private final FileCache handles;
-  private final PendingIo waits = new PendingIo();
-  private final ReentrantReadWriteLock structure = new ReentrantReadWriteLock();
-  private volatile LogView view;
-  private volatile LogFailedException failure;
+  final Disk disk;
+  final Path directory;
+  final LogIdentity identity;
+  final LogListener listener;
+  final FileCache files;
+  final PendingIo pendingIo = new PendingIo();
+
+  /** Held while old segments are dropped or deleted. */
+  final Object deleteLock = new Object();
+
+  /** Held by the one thread that may publish a view. */
+  final Object appendLock = new Object();
+
+  /** Held during an fsync and while entries are removed. */
+  final Object syncLock = new Object();
+
+  /** Shared by readers, and exclusive while entries disappear. Appends do not take it. */
+  private final ReentrantReadWriteLock readersLock = new ReentrantReadWriteLock();
+
+  volatile LogConfig config;
+  volatile LogView view;
+  volatile boolean closed;
+
+  /** Whether a file was created since the directory was last fsynced. */
+  volatile boolean directoryDirty;
+
+  private final AtomicReference<LogFailedException> failure = new AtomicReference<>();
   private volatile boolean durabilityUnknown;
-  private volatile boolean directoryDirty;
-  private volatile boolean closed;
+
+  interface Read<T> {
+    T from(LogView view) throws IOException;
+  }
+
+  interface Change {
+    void run() throws IOException;
+  }
 
   LogState(
       Disk disk, Path directory, LogIdentity identity, LogConfig config, LogListener listener) {
@@ -47,112 +63,30 @@ final class LogState {
     this.identity = identity;
     this.config = config;
     this.listener = listener;
-    this.handles = new FileCache(disk, MAX_IDLE_FILES);
+    this.files = new FileCache(disk, MAX_IDLE_FILES);
   }
 
-  Disk disk() {
-    return disk;
+  LogSegment newSegment(SegmentName name) {
+    return new LogSegment(files, directory, name);
   }
 
-  Path directory() {
-    return directory;
-  }
-
-  LogIdentity identity() {
-    return identity;
-  }
-
-  LogConfig config() {
-    return config;
-  }
-
-  /** The writer looks at the size and age of segments in front of each batch. */
-  void segments(long bytes, long millis) {
-    config = new LogConfig(config.fsync(), config.fsyncIntervalMillis(), bytes, millis);
-  }
-
-  LogListener listener() {
-    return listener;
-  }
-
-  FileCache handles() {
-    return handles;
-  }
-
-  PendingIo waits() {
-    return waits;
-  }
-
-  ReentrantReadWriteLock structure() {
-    return structure;
-  }
-
-  LogView view() {
-    return view;
-  }
-
-  void publish(LogView newView) {
-    view = newView;
-  }
-
-  LogFailedException failure() {
-    return failure;
-  }
-
-  void checkUsable() throws LogFailedException {
-    LogFailedException first = failure;
-    if (first != null) {
-      throw new LogFailedException(first.getMessage(), first);
+  /** Reads from the current view while preventing truncation. Returns null if the log is closed. */
+  <T> T read(Read<T> read) throws IOException {
+    readersLock.readLock().lock();
+    try {
+      return closed ? null : read.from(view);
+    } finally {
+      readersLock.readLock().unlock();
     }
   }
 
-  /** Whether a failed fsync or removal leaves open what of the written bytes is on the device. */
-  boolean isWrittenInDoubt() {
-    return durabilityUnknown;
-  }
-
-  /** Ends all writing. Only the first failure counts and is told. */
-  LogFailedException fail(String what, Throwable cause) {
-    durabilityUnknown = true;
-    return end(what, cause);
-  }
-
-  /** As {@link #fail}, but all that was written before is as good as it was. */
-  LogFailedException appendFailed(Throwable cause) {
-    return end("append", cause);
-  }
-
-  private LogFailedException end(String what, Throwable cause) {
-    LogFailedException mine =
-        new LogFailedException(
-            directory + ": " + what + " failed, the log takes no more writes: " + cause, cause);
-    synchronized (this) {
-      if (failure != null) {
-        return mine;
-      }
-      failure = mine;
+  void excludingReaders(Change change) throws IOException {
+    readersLock.writeLock().lock();
+    try {
+      change.run();
+    } finally {
+      readersLock.writeLock().unlock();
     }
-    listener.failed(mine.getMessage(), cause);
-    return mine;
-  }
-
-  boolean isClosed() {
-    return closed;
-  }
-
-  /** Closes the files. The caller holds all locks, or is the only one who knows of this log. */
-  void close() {
-    closed = true;
-    handles.closeAll();
-  }
-
-  boolean isDirectoryDirty() {
-    return directoryDirty;
-  }
-
-  /** Names may have been created or removed without being synced. */
-  void directoryChanged() {
-    directoryDirty = true;
   }
 
   void syncDirectory() throws IOException {
@@ -162,20 +96,38 @@ final class LogState {
     }
   }
 
-  /** Creates a segment with its head and an empty index. Nothing of it is on the device yet. */
-  LogSegment createSegment(SegmentName name, long logTime) throws IOException {
-    LogSegment segment = LogSegment.active(handles, directory, name);
-    DiskFile file = segment.log().acquire();
-    try {
-      directoryDirty = true;
-      file.truncate(0);
-      ByteBuffer head = new SegmentHeader(identity, name, logTime).encode();
-      segment.headBytes(head.remaining());
-      file.write(head, 0);
-      segment.replaceIndex(SegmentIndex.create(segment, handles.of(name.index(directory))));
-      return segment;
-    } finally {
-      segment.log().release();
+  boolean failed() {
+    return failure.get() != null;
+  }
+
+  boolean durabilityUnknown() {
+    return durabilityUnknown;
+  }
+
+  void checkNotFailed() throws LogFailedException {
+    LogFailedException first = failure.get();
+    if (first != null) {
+      throw new LogFailedException(first.getMessage(), first);
     }
+  }
+
+  /** Makes the log read-only after a failure that may have lost earlier unsynced writes. */
+  LogFailedException fail(String operation, Exception cause) {
+    durabilityUnknown = true;
+    return stopWriting(operation, cause);
+  }
+
+  /** Makes the log read-only after a failed write. Earlier writes are unaffected. */
+  LogFailedException appendFailed(Exception cause) {
+    return stopWriting("append", cause);
+  }
+
+  private LogFailedException stopWriting(String operation, Exception cause) {
+    String message = directory + ": " + operation + " failed, the log is now read-only: " + cause;
+    LogFailedException exception = new LogFailedException(message, cause);
+    if (failure.compareAndSet(null, exception)) {
+      listener.failed(message, cause);
+    }
+    return exception;
   }
 }

@@ -1,101 +1,78 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
-import java.util.concurrent.locks.ReentrantLock;
+import java.util.List;
 
 /**
- * Makes the log durable and knows how far it is.
+ * Fsyncs the log and advances its recovery point. Thread-safe; one fsync runs at a time and covers
+ * everything published before it started.
  *
- * <p>Threads: any; one fsync at a time, for everything that is published when it begins. Whoever
- * removes entries holds {@link #lock} meanwhile. Durability: {@link #sync} returns when everything
- * published before is on the device: closed segments, names of new files, and the newest segment,
- * in this order. Errors: a failed fsync fails the log; the mark stays where it was, and the next
- * start cuts the log back to it.
+ * <p>A failed fsync is never retried. The kernel may have marked the pages clean, so a second fsync
+ * could succeed without writing them (Rebello et al., "Can Applications Recover from fsync
+ * Failures?", ATC 2020). The log becomes read-only, and recovery truncates it to the recovery
+ * point.
  */
 final class LogSyncer {
 
-  private final LogState core;
-  private final ReentrantLock lock = new ReentrantLock();
-  private volatile RecoveryPoint mark;
+  private final LogState state;
+  private volatile RecoveryPoint recoveryPoint;
 
-  LogSyncer(LogState core, RecoveryPoint mark) {
-    this.core = core;
-    this.mark = mark;
+  LogSyncer(LogState state, RecoveryPoint recoveryPoint) {
+    this.state = state;
+    this.recoveryPoint = recoveryPoint;
   }
 
-  ReentrantLock lock() {
-    return lock;
+  RecoveryPoint recoveryPoint() {
+    return recoveryPoint;
   }
 
-  RecoveryPoint mark() {
-    return mark;
-  }
-
-  /** For the holder of the lock, when entries are removed. */
-  void lower(RecoveryPoint lower) {
-    mark = lower;
-  }
-
-  static RecoveryPoint endOf(LogView view) {
-    return new RecoveryPoint(view.lastIndex(), view.active().name().firstIndex(), view.position());
+  /** The caller holds the sync lock. */
+  void setRecoveryPoint(RecoveryPoint point) {
+    recoveryPoint = point;
   }
 
   boolean isDirty() {
-    LogView view = core.view();
-    return view.segments().length > 0 && (core.isDirectoryDirty() || !mark.equals(endOf(view)));
+    return state.directoryDirty || !recoveryPoint.equals(state.view.recoveryPoint());
   }
 
   void sync() throws LogFailedException {
-    PendingIo.Operation wait = core.waits().begin();
-    lock.lock();
-    try {
-      core.checkUsable();
-      // Closing has synced; a timer may still come late.
-      if (!core.isClosed() && isDirty()) {
-        syncAll();
+    PendingIo.Operation operation = state.pendingIo.begin();
+    try (operation) {
+      synchronized (state.syncLock) {
+        state.checkNotFailed();
+        // The interval timer may fire after the log was closed.
+        if (!state.closed && isDirty()) {
+          sync(state.view);
+        }
       }
-    } finally {
-      lock.unlock();
-      wait.close();
     }
   }
 
-  private void syncAll() throws LogFailedException {
-    LogView view = core.view();
-    LogSegment[] segments = view.segments();
-    int newest = segments.length - 1;
-    int first = newest;
-    while (first > 0 && !segments[first - 1].isSynced()) {
-      first--;
+  /** Syncs closed segments, then the names of new files, then the active segment. */
+  private void sync(LogView view) throws LogFailedException {
+    List<LogSegment> segments = view.segments();
+    int firstUnsynced = segments.size() - 1;
+    while (firstUnsynced > 0 && !segments.get(firstUnsynced - 1).isSynced()) {
+      firstUnsynced--;
     }
     try {
-      for (int i = first; i < newest; i++) {
-        fsync(segments[i]);
-        segments[i].markSynced();
+      for (LogSegment closed : segments.subList(firstUnsynced, segments.size() - 1)) {
+        closed.log().sync();
+        closed.markSynced();
       }
-      core.syncDirectory();
-      fsync(segments[newest]);
-      mark = endOf(view);
-      segments[newest].index().writeMark(view.lastIndex(), view.position(), view.chain());
+      state.syncDirectory();
+      view.active().log().sync();
+      recoveryPoint = view.recoveryPoint();
+      view.active().index().writeRecoveryPoint(view.end());
     } catch (IOException e) {
       try {
-        segments[newest].index().writeFailure(mark.index());
+        view.active().index().writeSyncFailure(recoveryPoint.index());
       } catch (IOException second) {
         e.addSuppressed(second);
       }
-      throw core.fail("fsync", e);
-    }
-  }
-
-  private static void fsync(LogSegment segment) throws IOException {
-    DiskFile file = segment.log().acquire();
-    try {
-      file.sync();
-    } finally {
-      segment.log().release();
+      throw state.fail("fsync", e);
     }
   }
 }

@@ -1,90 +1,87 @@
 package io.millrace.broker.log;
 
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentName;
+import java.util.List;
+import java.util.function.ToLongFunction;
 
 /**
- * What readers see: all of it at one moment. Immutable; the writer publishes a new one.
+ * An immutable snapshot of the log. The writer publishes a new one after every change.
  *
- * @param segments ascending; the last is the one written to; never changed in place
- * @param lastIndex of the last entry that is completely written
- * @param logEndOffset offset behind the last record
- * @param position behind the last entry, in the last segment
- * @param chain CRC chain there
+ * @param segments oldest first; the last one is active
+ * @param end the state after the last completely written entry
  */
-record LogView(
-    LogSegment[] segments,
-    long lastIndex,
-    long logEndOffset,
-    int position,
-    int chain,
-    EpochTable epochs) {
-
-  /** While all segments are being set aside: an empty log that goes on somewhere else. */
-  static LogView empty(long nextIndex, long nextOffset) {
-    return new LogView(new LogSegment[0], nextIndex - 1, nextOffset, 0, 0, EpochTable.EMPTY);
-  }
+record LogView(List<LogSegment> segments, IndexEntry end, EpochTable epochs) {
 
   long firstIndex() {
-    return segments.length == 0 ? lastIndex + 1 : segments[0].name().firstIndex();
+    return segments.get(0).name().firstIndex();
+  }
+
+  long lastIndex() {
+    return end.index() - 1;
   }
 
   long logStartOffset() {
-    return segments.length == 0 ? logEndOffset : segments[0].name().baseOffset();
+    return segments.get(0).name().baseOffset();
+  }
+
+  long logEndOffset() {
+    return end.offset();
   }
 
   LogSegment active() {
-    return segments[segments.length - 1];
+    return segments.get(segments.size() - 1);
   }
 
-  boolean has(long index) {
-    return index >= firstIndex() && index <= lastIndex;
+  boolean contains(long index) {
+    return index >= firstIndex() && index <= lastIndex();
   }
 
-  /** Ordinal of the segment with an index of this log. */
-  int segmentOfIndex(long index) {
-    int low = 0;
-    int high = segments.length;
+  long termAt(long index) {
+    return contains(index) ? epochs.termAt(index) : 0;
+  }
+
+  int termBefore(LogSegment segment) {
+    return (int) epochs.termAt(segment.name().firstIndex() - 1);
+  }
+
+  /** Returns the state after a segment's last entry in this view. */
+  IndexEntry endOf(LogSegment segment) {
+    return segment == active() ? end : segment.end();
+  }
+
+  long fileBytes(LogSegment segment) {
+    return segment == active() ? end.position() : segment.fileBytes();
+  }
+
+  /** Returns the recovery point that the log has once this view is durable. */
+  RecoveryPoint recoveryPoint() {
+    return new RecoveryPoint(lastIndex(), active().name().firstIndex(), end.position());
+  }
+
+  /** Returns the segment that contains an entry, followed by all later segments. */
+  List<LogSegment> fromIndex(long index) {
+    return from(SegmentName::firstIndex, index);
+  }
+
+  /** Returns the segment that contains an offset, followed by all later segments. */
+  List<LogSegment> fromOffset(long offset) {
+    return from(SegmentName::baseOffset, offset);
+  }
+
+  private List<LogSegment> from(ToLongFunction<SegmentName> field, long key) {
+    int low = 1;
+    int high = segments.size();
     while (low < high) {
       int middle = (low + high) >>> 1;
-      if (segments[middle].name().firstIndex() <= index) {
+      if (field.applyAsLong(segments.get(middle).name()) <= key) {
         low = middle + 1;
       } else {
         high = middle;
       }
     }
-    return low - 1;
-  }
-
-  /** Ordinal of the last segment that begins at or before an offset of this log. */
-  int segmentOfOffset(long offset) {
-    int low = 0;
-    int high = segments.length;
-    while (low < high) {
-      int middle = (low + high) >>> 1;
-      if (segments[middle].name().baseOffset() <= offset) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    return low - 1;
-  }
-
-  private boolean isLast(int segment) {
-    return segment == segments.length - 1;
-  }
-
-  /** Where the batches of a segment end. */
-  int endPosition(int segment) {
-    return isLast(segment) ? position : segments[segment].contentEnd();
-  }
-
-  long endIndex(int segment) {
-    return isLast(segment) ? lastIndex + 1 : segments[segment].footer().lastIndex() + 1;
-  }
-
-  long endOffset(int segment) {
-    return isLast(segment) ? logEndOffset : segments[segment].footer().nextOffset();
+    return segments.subList(low - 1, segments.size());
   }
 }

@@ -1,4 +1,4 @@
 package io.millrace.broker.log;
 
-/** A record found by its time. */
+/** The result of looking up a record by timestamp. */
 public record OffsetAndTimestamp(long offset, long timestampMillis) {}

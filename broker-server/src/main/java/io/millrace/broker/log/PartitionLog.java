@@ -2,9 +2,11 @@ package io.millrace.broker.log;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
+import io.millrace.broker.io.Quarantine;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.LogSegment;
@@ -13,73 +15,61 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.Arrays;
-import java.util.HashSet;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongConsumer;
 
 /**
- * The log of one partition: Raft entries, each one record batch or control batch, in segments.
+ * The log of one replica: a sequence of Raft entries, each a record batch or a control batch,
+ * stored in segment files. Entries are addressed by Raft index and records by offset. Control
+ * batches take an index but no offset.
  *
- * <p>Owns: the segment files in its directory. It knows nothing of Raft: indexes and terms are
- * numbers that grow.
+ * <p>Thread-safe. Writes are serialized. Readers see every completely written entry, whether or not
+ * it is durable or committed, and do not wait for an append's fsync.
  *
- * <p>Threads: {@link #append}, {@link #truncateSuffix}, {@link #reset} and {@link #close} come from
- * one writer at a time; everything else from any thread, also meanwhile. Readers see what is
- * completely written, synced or not, and never wait for an fsync.
- *
- * <p>Durability: {@link #append} returns when the fsync policy is satisfied; {@link #sync}, {@link
- * #truncateSuffix} and {@link #reset} when all is on the device.
- *
- * <p>Errors: a failed write or fsync ends all writing with {@link LogFailedException}; it is never
- * repeated, and the log has to be opened again. Reads go on. Stored bytes that are not what was
- * written are {@link CorruptLogException}.
+ * <p>A failed write or fsync throws {@link LogFailedException} and leaves the log read-only until
+ * it is reopened. A read that finds invalid data throws {@link CorruptLogException}.
  */
 public final class PartitionLog implements ReadableLog, AutoCloseable {
 
-  private interface Read<T> {
-    T from(LogView view) throws IOException;
-  }
-
-  private final LogState core;
+  private final LogState state;
+  private final LogAppender appender;
   private final LogSyncer syncer;
-  private final LogAppender writer;
   private final LogReader reader = new LogReader();
-  private final IndexBuilder builder;
-  private final LogTruncator cutter;
+  private final LogTruncator truncator;
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
-  private final ReentrantLock writing = new ReentrantLock();
   private volatile LongConsumer appendListener = baseOffset -> {};
 
-  private PartitionLog(LogState core, LogRecovery.Result recovered) {
-    this.core = core;
-    core.publish(recovered.view());
+  private PartitionLog(LogState state, RecoveryHint hint) throws IOException {
+    this.state = state;
+    this.appender = new LogAppender(state);
+    LogRecovery.Result recovered = new LogRecovery(state, hint).run(appender);
     this.recovery = recovered.report();
-    this.syncer = new LogSyncer(core, recovered.mark());
-    if (syncer.isDirty()) {
-      // The process that created the newest file may have died before it synced the name.
-      core.directoryChanged();
+    this.syncer = new LogSyncer(state, recovered.recoveryPoint());
+    this.truncator = new LogTruncator(state, syncer, appender, reader);
+    this.prefix = new LogPrefix(state, syncer, appender, reader);
+
+    // The previous process may have died before it synced the name of the newest file.
+    state.directoryDirty = syncer.isDirty();
+    if (recovered.needsSync() || state.config.fsync() != FsyncPolicy.OS) {
+      try {
+        syncer.sync();
+      } catch (LogFailedException e) {
+        throw new LogFailedException(e.getMessage(), e, recovered.recoveryPoint());
+      }
     }
-    this.writer = new LogAppender(core);
-    this.builder = new IndexBuilder(core);
-    this.cutter = new LogTruncator(core, syncer, reader, builder);
-    this.prefix = new LogPrefix(core, syncer, writer, reader, writing);
-    writer.resume(recovered.view().active(), recovered.cursor(), recovered.view().epochs());
   }
 
   /**
-   * Opens the log in a directory, which is created if it is not there, and recovers it. What may be
-   * only in the page cache is fsynced before it returns, so that a replica can stand by what it
-   * finds here; with {@link FsyncPolicy#OS} only after a power cut or a repair.
+   * Opens or creates a log. {@link LogRecovery} truncates a torn tail. The remaining entries are
+   * then fsynced, because the replica may acknowledge them; {@link FsyncPolicy#OS} does so only
+   * after power loss or a repair.
    *
-   * @throws CorruptLogException entries that were on the device are missing or changed; nothing was
+   * @throws CorruptLogException if durable entries are missing or corrupt; no file is modified
+   * @throws LogFormatException if the files belong to another log or a newer version; no file is
    *     modified
-   * @throws LogFormatException the files belong to another log or to a newer version; nothing was
-   *     modified
-   * @throws LogFailedException that fsync failed
+   * @throws LogFailedException if the fsync fails
    */
   public static PartitionLog open(
       Disk disk,
@@ -89,454 +79,377 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
       RecoveryHint hint,
       LogListener listener)
       throws IOException {
-    LogState core = new LogState(disk, directory, identity, config, listener);
-    boolean opened = false;
+    LogState state = new LogState(disk, directory, identity, config, listener);
     try {
-      LogRecovery.Result recovered = new LogRecovery(core, hint).run();
-      PartitionLog log = new PartitionLog(core, recovered);
-      // Without a position the mark was lowered for a removal that did not come to its end.
-      boolean interrupted = recovered.mark().position() == 0;
-      // After a power cut there is hardly anything to write, and the mark gets where it belongs.
-      if (recovered.changed()
-          || interrupted
-          || hint.bootChanged()
-          || config.fsync() != FsyncPolicy.OS) {
-        log.syncFound();
-      }
-      opened = true;
-      return log;
-    } finally {
-      if (!opened) {
-        core.close();
-      }
+      return new PartitionLog(state, hint);
+    } catch (IOException | RuntimeException e) {
+      state.files.closeAll();
+      throw e;
     }
-  }
-
-  private void syncFound() throws LogFailedException {
-    RecoveryPoint found = syncer.mark();
-    try {
-      syncer.sync();
-    } catch (LogFailedException e) {
-      throw new LogFailedException(e.getMessage(), e, found);
-    }
-  }
-
-  @Override
-  public Path directory() {
-    return core.directory();
-  }
-
-  /** What opening did. */
-  public RecoveryReport recovery() {
-    return recovery;
-  }
-
-  /** The begin of the log, from which segments leave. */
-  public LogPrefix prefix() {
-    return prefix;
-  }
-
-  @Override
-  public long firstIndex() {
-    return core.view().firstIndex();
-  }
-
-  /** One below the first index if the log is empty. */
-  @Override
-  public long lastIndex() {
-    return core.view().lastIndex();
-  }
-
-  @Override
-  public long logStartOffset() {
-    return core.view().logStartOffset();
-  }
-
-  @Override
-  public long logEndOffset() {
-    return core.view().logEndOffset();
   }
 
   /**
-   * Appends entries in order and returns when the fsync policy is satisfied for all of them.
+   * Appends entries and assigns their offsets. With {@link FsyncPolicy#ALWAYS} they are durable on
+   * return.
    *
-   * @throws IllegalStateException if an index does not follow or a term goes back or is too high;
-   *     nothing was written
-   * @throws IllegalArgumentException if an entry is no whole batch; nothing was written
+   * @throws IllegalStateException if an index or term is out of order; nothing is written
+   * @throws IllegalArgumentException if an entry is not exactly one batch; nothing is written
    */
   public void append(List<BatchEntry> entries) throws IOException {
-    writing.lock();
-    PendingIo.Operation wait = core.waits().begin();
-    try {
+    synchronized (state.appendLock) {
       checkWritable();
-      writer.check(entries);
-      long baseOffset = logEndOffset();
-      try {
-        writer.append(entries);
-      } catch (IOException | RuntimeException e) {
-        throw core.appendFailed(e);
+      appender.validate(entries);
+      PendingIo.Operation operation = state.pendingIo.begin();
+      try (operation) {
+        long baseOffset = logEndOffset();
+        try {
+          appender.append(entries);
+        } catch (IOException | RuntimeException e) {
+          throw state.appendFailed(e);
+        }
+        appendListener.accept(baseOffset);
+        if (state.config.fsync() == FsyncPolicy.ALWAYS) {
+          syncer.sync();
+        }
       }
-      appendListener.accept(baseOffset);
-      if (core.config().fsync() == FsyncPolicy.ALWAYS) {
-        syncer.sync();
-      }
-    } finally {
-      wait.close();
-      writing.unlock();
     }
   }
 
   /**
-   * Sets a listener that gets the base offset of each append once it is readable, before the fsync.
+   * Sets a listener that receives each append's base offset once it is readable, before the fsync.
    */
   public void onAppend(LongConsumer listener) {
     appendListener = listener;
   }
 
   public LogConfig config() {
-    return core.config();
+    return state.config;
   }
 
-  /** Who waits for the disk: appends, syncs, and what else its replica writes. */
-  public PendingIo pendingIo() {
-    return core.waits();
+  /** Makes all appended entries durable, regardless of the fsync policy. */
+  public void sync() throws IOException {
+    syncer.sync();
   }
 
   /**
-   * Removes the entries above an index, durably. Nothing happens if there are none.
+   * Durably removes all entries after an index, if there are any.
    *
-   * @throws IllegalArgumentException if the entry lies before the begin of the log
+   * @throws IllegalArgumentException if the index is less than {@code firstIndex() - 1}
    */
   public void truncateSuffix(long lastIndexKept) throws IOException {
-    changing(
+    removeEntries(
         "truncation",
         () -> {
-          LogView view = core.view();
-          if (lastIndexKept < view.firstIndex() - 1) {
+          if (lastIndexKept < firstIndex() - 1) {
             throw new IllegalArgumentException(
-                directory()
-                    + " begins at index "
-                    + view.firstIndex()
-                    + ", cannot be cut back to "
-                    + lastIndexKept);
+                String.format(
+                    "Cannot truncate %s to index %s: it starts at %s",
+                    directory(), lastIndexKept, firstIndex()));
           }
-          if (lastIndexKept < view.lastIndex()) {
-            cutter.truncateSuffix(lastIndexKept, writer);
+          if (lastIndexKept < lastIndex()) {
+            try {
+              truncator.truncateSuffix(lastIndexKept);
+            } catch (CorruptIndexException e) {
+              rebuildIndex(e.segment());
+              truncator.truncateSuffix(lastIndexKept);
+            }
           }
         });
   }
 
-  /** As {@link #reset(long, long)}, with offsets going on where the log ended. */
+  /** Like {@link #reset(long, long)}, continuing at the log end offset (at 0 for index 1). */
   public void reset(long nextIndex) throws IOException {
     reset(nextIndex, nextIndex == 1 ? 0 : logEndOffset());
   }
 
   /**
-   * Sets all files aside in {@code aside-<n>/} and goes on as an empty log whose next entry has the
-   * given index and whose next record has the given offset.
+   * Durably quarantines all segments and continues as an empty log at the given index and offset.
    *
-   * @return that directory
+   * @return the quarantine directory
    */
   public Path reset(long nextIndex, long nextOffset) throws IOException {
     if (nextIndex < 1 || nextOffset < 0) {
       throw new IllegalArgumentException(
-          "a log cannot go on at index " + nextIndex + ", offset " + nextOffset);
+          "A log cannot start at index " + nextIndex + ", offset " + nextOffset);
     }
-    Path[] aside = new Path[1];
-    prefix.lock().lock();
-    try {
-      changing(
+    Quarantine quarantine = new Quarantine(state.disk, state.directory);
+    synchronized (state.deleteLock) {
+      removeEntries(
           "reset",
           () -> {
-            prefix.deleteAll();
-            aside[0] = cutter.reset(nextIndex, nextOffset, writer);
+            prefix.deleteDropped(0, 0, 0); // Recovery would take these files for the log.
+            truncator.reset(new SegmentName(nextOffset, nextIndex), quarantine);
           });
-      return aside[0];
-    } finally {
-      prefix.lock().unlock();
     }
+    return quarantine.directory();
   }
 
-  private interface Change {
-    void run() throws IOException;
-  }
-
-  private void changing(String what, Change change) throws IOException {
-    writing.lock();
-    syncer.lock().lock();
-    try {
-      checkWritable();
-      try {
-        change.run();
+  private void removeEntries(String operation, LogState.Change change) throws IOException {
+    synchronized (state.appendLock) {
+      synchronized (state.syncLock) {
+        checkWritable();
+        try {
+          change.run();
+        } catch (IOException e) {
+          throw state.fail(operation, e);
+        }
         syncer.sync();
-      } catch (LogFailedException e) {
-        throw e;
-      } catch (IOException e) {
-        throw core.fail(what, e);
       }
-    } finally {
-      syncer.lock().unlock();
-      writing.unlock();
     }
   }
 
   private void checkWritable() throws LogFailedException {
-    core.checkUsable();
-    if (core.isClosed()) {
+    state.checkNotFailed();
+    if (state.closed) {
       throw new IllegalStateException(directory() + " is closed");
     }
   }
 
-  /** Term of an entry, 0 if the log does not have it. No I/O. */
-  @Override
-  public long termAt(long index) {
-    LogView view = core.view();
-    return view.has(index) ? view.epochs().termAt(index) : 0;
-  }
-
-  /** Where the terms of this log begin. */
-  @Override
-  public EpochTable epochs() {
-    return core.view().epochs();
-  }
-
-  /** First offset that belongs to a later term than the given one; the log end if none does. */
-  public long endOffsetOfTerm(long term) {
-    LogView view = core.view();
-    return view.epochs().endOffsetOfTerm(term, view.logEndOffset());
-  }
-
-  /**
-   * The whole batch of an entry with the base offset and term that were stored, its checksum
-   * verified; null if the log does not have it.
-   */
   @Override
   public ByteBuffer read(long index) throws IOException {
-    return reading(null, view -> view.has(index) ? reader.read(view, index) : null);
-  }
-
-  /** Offset of the next record behind an entry, -1 if the log does not have the entry. */
-  public long endOffsetAt(long index) throws IOException {
-    return reading(
-        -1L,
-        view -> {
-          if (index == view.lastIndex()) {
-            return view.logEndOffset();
-          }
-          if (index == view.firstIndex() - 1) {
-            return view.logStartOffset();
-          }
-          return view.has(index) ? reader.endOffset(view, index) : -1L;
-        });
-  }
-
-  /** Shows all control batches from an entry on, in order. */
-  public void forEachControl(long fromIndex, ControlVisitor visitor) throws IOException {
-    long from = Math.max(fromIndex, firstIndex());
-    while (true) {
-      long next = from;
-      LogReader.Control found =
-          reading(null, view -> view.has(next) ? reader.nextControl(view, next) : null);
-      if (found == null) {
-        return;
-      }
-      visitor.visit(found.index(), found.term(), found.batch());
-      from = found.index() + 1;
-    }
+    return lookUp(view -> view.contains(index) ? reader.read(view, index) : null);
   }
 
   /**
-   * Record batches from the one that holds {@code offset} to the last that ends at or before {@code
-   * endOffset}: as many as fit into {@code maxBytes}, at least one. Control batches are left out.
-   * Empty if the log has no such batch.
+   * Returns record batches for a fetch, starting with the one that contains {@code offset}. Control
+   * batches are omitted. The slice is empty if no batch qualifies; the caller must release it.
+   *
+   * @param endOffset only batches that end at or before this offset qualify
+   * @param maxBytes size limit, which the first batch may exceed
    */
   public FetchSlice slice(long offset, long endOffset, int maxBytes) throws IOException {
-    FetchSlice slice = reading(null, view -> SliceBuilder.build(view, offset, endOffset, maxBytes));
+    FetchSlice slice = lookUp(view -> SliceBuilder.build(view, offset, endOffset, maxBytes));
     return slice == null ? FetchSlice.empty(offset) : slice;
   }
 
+  /** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
+  public long endOffsetAt(long index) throws IOException {
+    Long offset =
+        lookUp(
+            view -> {
+              if (index == view.lastIndex()) {
+                return view.logEndOffset();
+              }
+              if (index == view.firstIndex() - 1) {
+                return view.logStartOffset();
+              }
+              return view.contains(index) ? reader.seek(view, index).nextOffset() : -1L;
+            });
+    return offset == null ? -1 : offset;
+  }
+
+  /** Visits the control batches at or after an index, in order. */
+  public void forEachControl(long fromIndex, ControlVisitor visitor) throws IOException {
+    BatchEntry entry =
+        lookUp(view -> reader.nextControl(view, Math.max(fromIndex, view.firstIndex())));
+    while (entry != null) {
+      visitor.visit(entry.index(), entry.term(), entry.batch());
+      long next = entry.index() + 1;
+      entry = lookUp(view -> reader.nextControl(view, next));
+    }
+  }
+
   /**
-   * Reads the batch that holds an offset, for somebody who could not read it.
+   * Verifies the batch that contains an offset, after a client reported it as corrupt.
    *
-   * @throws CorruptLogException if its checksum does not match here either
+   * @throws CorruptLogException if the stored batch is corrupt
    */
   public void verifyBatchAt(long offset) throws IOException {
-    reading(
-        null,
-        view -> {
-          if (offset >= view.logStartOffset() && offset < view.logEndOffset()) {
-            reader.verify(view, offset);
-          }
-          return null;
-        });
+    lookUp(view -> LogReader.readAtOffset(view, offset));
   }
 
-  /** The first record between two offsets that is not older than a time; null if none is. */
+  /** Returns the first record in {@code [fromOffset, endOffset)} at or after a time, or null. */
   public OffsetAndTimestamp offsetForTimestamp(
       long timestampMillis, long fromOffset, long endOffset) throws IOException {
-    return reading(
-        null, view -> reader.offsetForTimestamp(view, timestampMillis, fromOffset, endOffset));
+    return lookUp(
+        view -> LogReader.offsetForTimestamp(view, timestampMillis, fromOffset, endOffset));
   }
 
-  /**
-   * Runs a lookup; an index that turns out to be wrong is made again from its segment. A power loss
-   * can have damaged the indexes of several segments, so this goes on until each was made once.
-   */
-  private <T> T reading(T ifClosed, Read<T> read) throws IOException {
-    Set<LogSegment> rebuilt = null;
-    while (true) {
-      try {
-        return attempt(ifClosed, read);
-      } catch (CorruptIndexException damage) {
-        rebuilt = rebuilt == null ? new HashSet<>() : rebuilt;
-        if (!rebuilt.add(damage.segment())) {
-          LogView view = core.view();
-          throw new CorruptLogException(
-              directory(), view.firstIndex(), view.lastIndex(), false, damage.getMessage());
+  /** Runs a lookup, rebuilding each corrupt index once. Returns null if the log is closed. */
+  private <T> T lookUp(LogState.Read<T> read) throws IOException {
+    List<LogSegment> rebuilt = new ArrayList<>();
+    try {
+      while (true) {
+        try {
+          return state.read(read);
+        } catch (CorruptIndexException e) {
+          if (rebuilt.contains(e.segment())) {
+            throw new CorruptLogException(
+                directory(), e.segment().name().firstIndex(), e.getMessage());
+          }
+          rebuilt.add(e.segment());
+          rebuildIndex(e.segment());
         }
-        rebuildUnlessClosed(damage);
-      } catch (NoSuchFileException e) {
-        CorruptLogException damage = corruptionIfMissing(Path.of(e.getFile()));
-        if (damage != null) {
-          throw damage;
-        }
-        throw e;
+      }
+    } catch (NoSuchFileException e) {
+      CorruptLogException corruption = corruptionIfMissing(Path.of(e.getFile()));
+      if (corruption != null) {
+        throw corruption;
+      }
+      throw e;
+    }
+  }
+
+  private void rebuildIndex(LogSegment segment) throws IOException {
+    synchronized (state.appendLock) {
+      LogView view = state.view;
+      if (state.closed || !view.segments().contains(segment)) {
+        return;
+      }
+      IndexEntry end = view.endOf(segment);
+      state.excludingReaders(() -> segment.rebuildIndex(end, view.termBefore(segment)));
+      RecoveryPoint point = recoveryPoint();
+      if (point.segmentFirstIndex() == segment.name().firstIndex()
+          && point.position() == end.position()) {
+        segment.index().writeRecoveryPoint(end);
       }
     }
   }
 
-  private void rebuildUnlessClosed(CorruptIndexException damage) throws IOException {
-    writing.lock();
-    try {
-      if (!core.isClosed()) {
-        builder.rebuildAlone(damage.segment(), syncer.mark());
-      }
-    } finally {
-      writing.unlock();
+  /** Returns an exception if a segment of this log has lost its file, otherwise null. */
+  public CorruptLogException corruptionIfMissing(Path segmentFile) {
+    if (!segmentFiles().contains(segmentFile) || state.disk.exists(segmentFile) || state.closed) {
+      return null;
     }
+    long firstIndex = SegmentName.parse(segmentFile).firstIndex();
+    // An empty segment has no file for a moment during a reset.
+    return firstIndex > lastIndex()
+        ? null
+        : new CorruptLogException(segmentFile, firstIndex, "the file is missing");
   }
 
-  private <T> T attempt(T ifClosed, Read<T> read) throws IOException {
-    core.structure().readLock().lock();
-    try {
-      return core.isClosed() ? ifClosed : read.from(core.view());
-    } finally {
-      core.structure().readLock().unlock();
-    }
+  @Override
+  public Path directory() {
+    return state.directory;
+  }
+
+  @Override
+  public long firstIndex() {
+    return state.view.firstIndex();
+  }
+
+  @Override
+  public long lastIndex() {
+    return state.view.lastIndex();
+  }
+
+  @Override
+  public long logStartOffset() {
+    return state.view.logStartOffset();
+  }
+
+  @Override
+  public long logEndOffset() {
+    return state.view.logEndOffset();
+  }
+
+  @Override
+  public long termAt(long index) {
+    return state.view.termAt(index);
+  }
+
+  @Override
+  public EpochTable epochs() {
+    return state.view.epochs();
+  }
+
+  /** Returns the first offset of any later term, or else the log end offset (as in KIP-101). */
+  public long endOffsetOfTerm(long term) {
+    LogView view = state.view;
+    return view.epochs().endOffsetOfTerm(term, view.logEndOffset());
   }
 
   public RecoveryPoint recoveryPoint() {
-    return syncer.mark();
+    return syncer.recoveryPoint();
   }
 
-  /** Makes everything that is readable now durable, under every policy. Any thread. */
-  public void sync() throws IOException {
-    syncer.sync();
-  }
-
-  /** Whether something readable may not be on the device. */
+  /** Returns whether there is data that has not been fsynced. */
   public boolean dirty() {
     return syncer.isDirty();
   }
 
-  /** Bytes of all segments, also of those that are only waiting to be deleted. */
+  /** Returns what recovery did when the log was opened. */
+  public RecoveryReport recovery() {
+    return recovery;
+  }
+
+  /** Returns the retention operations of this log. */
+  public LogPrefix prefix() {
+    return prefix;
+  }
+
+  /** Returns the replica's disk operations in progress, for detecting a hung disk. */
+  public PendingIo pendingIo() {
+    return state.pendingIo;
+  }
+
+  /** Returns the size of all segment files, including those awaiting deletion. */
   public long sizeBytes() {
-    return heldBytes() + prefix.droppedBytes();
+    LogView view = state.view;
+    return view.segments().stream().mapToLong(view::fileBytes).sum() + prefix.droppedBytes();
   }
 
-  /** Bytes of the segments that are the log, without those that only wait to be deleted. */
-  private long heldBytes() {
-    LogView view = core.view();
-    long bytes = view.position();
-    for (int i = 0; i < view.segments().length - 1; i++) {
-      bytes += view.segments()[i].fileBytes();
-    }
-    return bytes;
-  }
-
-  /** The segments' files, ascending; later ones may have come, and any may go. */
+  /** Returns a snapshot of the segment files, oldest first. */
   public List<Path> segmentFiles() {
-    return Arrays.stream(core.view().segments()).map(each -> each.log().path()).toList();
-  }
-
-  /**
-   * What it means that a segment's file was not found: damage, or null if it has left the log. It
-   * does so before the file goes.
-   */
-  public CorruptLogException corruptionIfMissing(Path segmentFile) {
-    if (!segmentFiles().contains(segmentFile)
-        || core.disk().exists(segmentFile)
-        || core.isClosed()) {
-      return null;
-    }
-    long first = SegmentName.parse(segmentFile).firstIndex();
-    return new CorruptLogException(segmentFile, first, first, true, "the file is gone");
+    return state.view.segments().stream().map(segment -> segment.log().path()).toList();
   }
 
   public int segmentCount() {
-    return core.view().segments().length;
+    return state.view.segments().size();
   }
 
-  /** What each segment holds, ascending; the last one is written to. Empty if closed. */
-  public List<SegmentSummary> segments() throws IOException {
-    return reading(List.of(), SegmentSummary::of);
+  /** Describes all segments, oldest first, without I/O. */
+  public List<SegmentSummary> segments() {
+    LogView view = state.view;
+    return view.segments().stream().map(segment -> SegmentSummary.of(view, segment)).toList();
   }
 
-  /** Whether writing has ended because of an error. */
+  /** Returns whether an I/O error has made the log read-only. */
   public boolean failed() {
-    return core.failure() != null;
-  }
-
-  public boolean isClosed() {
-    return core.isClosed();
+    return state.failed();
   }
 
   /**
-   * Whether what was readable may not reach the device, because an fsync or a removal failed. A
-   * failed append alone, as on a full disk, says nothing about what was written before it.
+   * Returns whether a failed fsync or truncation may have lost entries after the recovery point. A
+   * failed append alone, as on a full disk, does not affect earlier entries.
    */
   public boolean durabilityUnknown() {
-    return core.isWrittenInDoubt();
+    return state.durabilityUnknown();
+  }
+
+  public boolean isClosed() {
+    return state.closed;
   }
 
   int openFiles() {
-    return core.handles().openFiles();
+    return state.files.openFiles();
   }
 
-  /** Syncs what is left and closes the files; later reads find nothing, lent slices stay good. */
+  /** Syncs and closes the log. Later reads return nothing, but unreleased slices stay valid. */
   @Override
   public void close() throws IOException {
-    prefix.lock().lock();
-    writing.lock();
-    syncer.lock().lock();
-    try {
-      if (!core.isClosed()) {
-        closeFiles();
+    synchronized (state.deleteLock) {
+      synchronized (state.appendLock) {
+        synchronized (state.syncLock) {
+          try {
+            if (!state.closed && !failed()) {
+              syncer.sync();
+              syncActiveIndex();
+            }
+          } finally {
+            state.excludingReaders(() -> state.closed = true);
+            state.files.closeAll();
+          }
+        }
       }
-    } finally {
-      syncer.lock().unlock();
-      writing.unlock();
-      prefix.lock().unlock();
     }
   }
 
-  private void closeFiles() throws IOException {
+  private void syncActiveIndex() throws LogFailedException {
     try {
-      if (!failed()) {
-        syncer.sync();
-        try {
-          core.view().active().index().sync();
-        } catch (IOException e) {
-          throw core.fail("fsync of the index", e);
-        }
-      }
-    } finally {
-      core.structure().writeLock().lock();
-      try {
-        core.close();
-      } finally {
-        core.structure().writeLock().unlock();
-      }
+      state.view.active().index().sync();
+    } catch (IOException e) {
+      throw state.fail("fsync of the index", e);
     }
   }
 }

@@ -5,30 +5,30 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 
-/** The entries of a log as another broker may copy them. Threads: any. */
+/** Read access to the entries of a log, which may be open or corrupt. Thread-safe. */
 public interface ReadableLog {
 
   Path directory();
 
   long firstIndex();
 
-  /** One below the first index if there is none. */
+  /** Returns {@code firstIndex() - 1} if the log is empty. */
   long lastIndex();
 
-  /** Offset of the first record at or after the first index. */
+  /** Returns the offset of the first stored record. */
   long logStartOffset();
 
-  /** Offset behind the last record that is written. */
+  /** Returns the offset after the last stored record. */
   long logEndOffset();
 
-  /** Where the terms begin. */
   EpochTable epochs();
 
-  /** Term of an entry, 0 if it is not there. */
+  /** Returns the term of an entry without I/O, or 0 if the entry is not available. */
   long termAt(long index);
 
   /**
-   * The whole batch of an entry as it is stored, its checksum verified; null if it is not there.
+   * Returns the stored batch of an entry with its checksum verified, or null if the entry is not
+   * available.
    */
   ByteBuffer read(long index) throws IOException;
 }

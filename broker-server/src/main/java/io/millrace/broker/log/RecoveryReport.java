@@ -1,53 +1,40 @@
 package io.millrace.broker.log;
 
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 
 /**
- * What opening a log did.
+ * The outcome of log recovery.
  *
- * @param truncatedBytes removed from the end: torn or incomplete, never confirmed to anybody
- * @param firstTruncatedIndex index of the first batch that was cut, 0 = nothing was
- * @param batchesChecked batches whose checksum was verified
- * @param batchesIndexed index entries written anew
- * @param quarantined files moved out of the log because they do not continue it
- * @param notes what else was found or repaired, a sentence each
- * @param truncatedAfterSyncFailure an fsync had failed before this start, so everything above the
- *     sync mark was dropped: with another policy than always, entries that others count on may be
- *     among it
+ * @param truncatedBytes size of the torn tail that was removed
+ * @param firstTruncatedIndex the first entry of that tail, or 0
+ * @param batchesChecked number of batches whose checksum was verified
+ * @param quarantined new locations of segments that did not continue the log
+ * @param notes descriptions of other repairs
+ * @param truncatedAfterSyncFailure whether an earlier fsync failure forced truncation to the
+ *     recovery point; unless the policy is {@code ALWAYS}, this may remove acknowledged entries
  */
 public record RecoveryReport(
     long truncatedBytes,
     long firstTruncatedIndex,
     long batchesChecked,
-    long batchesIndexed,
     List<Path> quarantined,
     List<String> notes,
     boolean truncatedAfterSyncFailure,
     long durationMillis) {
 
-  /** For the log and the status command. */
+  /** Returns one line for logs and status output. */
   public String summary() {
-    StringBuilder line =
-        new StringBuilder(
-            String.format(
-                Locale.ROOT,
-                "checked %d batches, wrote %d index entries, %d ms",
-                batchesChecked,
-                batchesIndexed,
-                durationMillis));
+    List<String> parts = new ArrayList<>();
+    parts.add("checked " + batchesChecked + " batches in " + durationMillis + " ms");
     if (truncatedBytes > 0) {
-      line.append("; cut ")
-          .append(truncatedBytes)
-          .append(" bytes from index ")
-          .append(firstTruncatedIndex);
-      line.append(" on that were not synced");
+      parts.add("truncated " + truncatedBytes + " unsynced bytes at index " + firstTruncatedIndex);
     }
     if (!quarantined.isEmpty()) {
-      line.append("; set aside ").append(quarantined);
+      parts.add("quarantined " + quarantined);
     }
-    notes.forEach(note -> line.append("; ").append(note));
-    return line.toString();
+    parts.addAll(notes);
+    return String.join("; ", parts);
   }
 }

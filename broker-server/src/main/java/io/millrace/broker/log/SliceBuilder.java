@@ -9,17 +9,17 @@ import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 
 /**
- * Gathers the regions of one {@link FetchSlice}: from index entry to index entry, whose positions
- * are batch boundaries, and batch by batch only where a limit falls between two entries.
- *
- * <p>Threads: one, with the log's structure lock held shared.
+ * Builds one {@link FetchSlice}. Index entries lie on batch boundaries, so the builder advances
+ * from entry to entry and reads batch headers only where a limit falls between two entries. Runs
+ * inside {@link LogState#read}.
  */
 final class SliceBuilder {
 
-  /** One region is one system call to send; more would make fetches of tiny runs slow. */
+  /** Each region costs one system call to send. */
   private static final int MAX_REGIONS = 64;
 
   private static final int INDEX_READ_ENTRIES = 16;
@@ -56,34 +56,34 @@ final class SliceBuilder {
     }
     SliceBuilder builder = new SliceBuilder(view, offset, end, maxBytes);
     try {
-      int ordinal = view.segmentOfOffset(offset);
-      while (ordinal < view.segments().length && !builder.full) {
-        builder.addSegment(ordinal++);
+      Iterator<LogSegment> segments = view.fromOffset(offset).iterator();
+      while (segments.hasNext() && !builder.full) {
+        builder.addSegment(segments.next());
       }
       return builder.slice(offset);
-    } catch (IOException | RuntimeException | Error e) {
-      builder.handles.forEach(FileCache.Handle::releaseRetained);
+    } catch (IOException | RuntimeException e) {
+      builder.handles.forEach(FileCache.Handle::release);
       throw e;
     }
   }
 
   private FetchSlice slice(long offset) {
     if (bytes == 0) {
-      handles.forEach(FileCache.Handle::releaseRetained);
+      handles.forEach(FileCache.Handle::release);
       return FetchSlice.empty(offset);
     }
     int lastTerm = (int) view.epochs().termOfOffset(nextOffset - 1);
     return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset, lastTerm);
   }
 
-  private void addSegment(int ordinal) throws IOException {
-    if (nextOffset >= view.endOffset(ordinal)) {
+  private void addSegment(LogSegment next) throws IOException {
+    if (nextOffset >= view.endOf(next).offset()) {
       return;
     }
-    segment = view.segments()[ordinal];
-    file = segment.log().retain();
+    segment = next;
+    file = segment.log().acquire();
     handles.add(segment.log());
-    int end = view.endPosition(ordinal);
+    int end = view.endOf(next).position();
     long wanted = nextOffset;
     int at = seekRecords(wanted, end, -1);
     if (at < 0) {
@@ -91,18 +91,18 @@ final class SliceBuilder {
     }
     skipTo(wanted, end);
     while (at >= 0 && !full) {
-      at = addRun(at + 1, end, view.endOffset(ordinal));
+      at = addRun(at + 1, end, view.endOf(next).offset());
       closeRegion();
     }
   }
 
   /**
-   * Goes to the last index entry at or before an offset; its ordinal, -1 if no record batches stand
-   * there or it is not behind {@code behind}.
+   * Moves to the last index entry at or before an offset. Returns its ordinal, or -1 unless it is a
+   * record batch between {@code afterPosition} and {@code end}.
    */
   private int seekRecords(long offset, int end, int afterPosition) throws IOException {
-    int at = segment.index().floor(IndexEntry.OFFSET_FIELD, offset);
-    IndexEntry entry = at < 0 ? null : segment.index().entry(at);
+    int at = segment.index().floor(IndexEntry::offset, offset);
+    IndexEntry entry = segment.index().entry(at);
     if (entry == null
         || !entry.isRecords()
         || entry.position() >= end
@@ -116,12 +116,12 @@ final class SliceBuilder {
     return at;
   }
 
-  /** Goes on to the batch that holds an offset. */
+  /** Advances to the batch that contains an offset. */
   private void skipTo(long offset, int end) throws IOException {
     if (nextOffset < offset) {
       HeaderIterator headers = headers(end, false);
       while (headers.next() && headers.nextOffset() <= offset) {
-        // Batches before the one asked for.
+        // Skip earlier batches.
       }
       position = headers.position();
       index = headers.index();
@@ -134,12 +134,12 @@ final class SliceBuilder {
   }
 
   private HeaderIterator headers(int end, boolean trusted) {
-    return new HeaderIterator(segment, file, position, end, index, nextOffset, trusted);
+    return new HeaderIterator(segment, position, end, index, nextOffset, trusted);
   }
 
   /**
-   * Adds record batches up to the next control batch or limit; the ordinal of the entry where
-   * records go on behind the control batches, -1 if the segment ends.
+   * Adds record batches up to the next control batch. Returns the ordinal of the index entry where
+   * records continue, or -1 at a limit or the end of the segment.
    */
   private int addRun(int fromEntry, int end, long segmentEndOffset) throws IOException {
     int at = fromEntry;
@@ -167,7 +167,7 @@ final class SliceBuilder {
     }
   }
 
-  /** Adds the record batches up to a boundary, as many as the limits allow. */
+  /** Adds the record batches before a boundary, as far as the limits allow. */
   private void addUpTo(int boundary, long boundaryOffset, long boundaryIndex) throws IOException {
     if (boundaryOffset <= endOffset && (long) bytes + boundary - position <= maxBytes) {
       bytes += boundary - position;

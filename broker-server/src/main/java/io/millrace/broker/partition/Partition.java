@@ -100,11 +100,6 @@ public final class Partition implements ReplicaStateMachine {
     log.onAppend(this::logAppended);
   }
 
-  /** Returns the log time in a TIME batch in milliseconds, or -1 for other control batches. */
-  public static long logTimeOf(ByteBuffer controlBatch) {
-    return ControlEntry.logTimeOf(controlBatch);
-  }
-
   // Writes
 
   /**

@@ -1,6 +1,7 @@
 package io.millrace.broker.peer;
 
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
@@ -28,8 +29,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class KnownPeers implements PeerNetwork.PeerCheck {
 
-  public static final String FILE = "peers";
-  private static final int FORMAT = 1;
   private static final String INDEX_SUFFIX = ".index";
   private static final Logger LOG = LoggerFactory.getLogger(KnownPeers.class);
 
@@ -42,7 +41,7 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
 
   private KnownPeers(Disk disk, DataDirectory directory) throws IOException {
     this.directory = directory;
-    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
+    file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.PEERS));
     Map<String, String> values = file.exists() ? directory.read(file) : Map.of();
     for (var entry : values.entrySet()) {
       if (!entry.getKey().endsWith(INDEX_SUFFIX)) {

@@ -367,8 +367,6 @@ public final class Replica implements RaftGroup {
         new CorruptLogException(
             spec.directory(),
             first - 1,
-            first - 1,
-            true,
             "the log starts at offset " + offset + ", but earlier records should still exist"));
     return true;
   }
@@ -571,11 +569,6 @@ public final class Replica implements RaftGroup {
 
   public ReplicaSpec spec() {
     return spec;
-  }
-
-  /** Decodes the log time of a TIME batch, in epoch milliseconds. */
-  public long logTimeOf(ByteBuffer timeBatch) {
-    return factory.logTimeOf(timeBatch);
   }
 
   public PartitionLog log() {

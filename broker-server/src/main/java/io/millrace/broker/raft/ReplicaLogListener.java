@@ -4,7 +4,6 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,10 +43,5 @@ public final class ReplicaLogListener implements LogListener {
   @Override
   public void rolled() {
     factory.segmentClosed();
-  }
-
-  @Override
-  public long logTimeOf(ByteBuffer timeBatch) {
-    return factory.logTimeOf(timeBatch);
   }
 }

@@ -1,13 +1,15 @@
 package io.millrace.broker.replica;
 
 import io.millrace.broker.datadir.ChecksummedProperties;
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
-import io.millrace.broker.datadir.LastRunFile;
-import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.log.segment.SegmentFormat;
-import io.millrace.broker.peer.KnownPeers;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
@@ -16,78 +18,59 @@ import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * Refuses a data directory that a newer version has written to, before anything in it is touched:
- * that version may keep promises in its files that this one would break.
- *
- * <p>Each part refuses what it cannot read when it opens it, too. But by then others have written,
- * and one replica that stays down is easily overlooked.
- *
- * <p>Threads: the broker's main thread. Cost: a small read per segment and checkpoint.
- */
+/** Formats and opens a {@link DataDirectory} together with the Raft files in it. */
 public final class BrokerStorage {
 
   private static final Logger LOG = LoggerFactory.getLogger(BrokerStorage.class);
 
   private BrokerStorage() {}
 
+  /** Formats a directory with empty Raft hard state; see {@link DataDirectory#format}. */
+  public static LocalBroker format(
+      Disk disk, Path dataDir, String clusterId, int brokerId, List<Integer> voters) {
+    return DataDirectory.format(disk, dataDir, clusterId, brokerId, voters, HardStateStore::create);
+  }
+
   /**
-   * @throws DataDirectoryException naming the first file of a newer format; nothing was changed
+   * Opens a directory after checking the format version of every file, so that nothing is written
+   * to a directory that a newer release has used. See {@link DataDirectory#open}.
    */
-  public static void run(Disk disk, Path dataDirectory) throws IOException {
-    Path raft = StoredFiles.raft(dataDirectory);
-    for (String name : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
-      refuseNewer(
-          raft.resolve(name),
-          HardStateStore.formatOf(disk, raft.resolve(name)),
-          HardStateStore.FORMAT_VERSION);
-    }
-    refuseNewerText(disk, dataDirectory.resolve(LastRunFile.FILE_NAME));
-    refuseNewerText(disk, raft.resolve(KnownPeers.FILE));
-    for (Path directory : StoredFiles.logs(disk, dataDirectory)) {
-      try {
-        checkReplica(disk, directory);
-      } catch (IOException e) {
-        // What cannot be read is told by the replica that needs it, and stops no other.
-        LOG.warn("{}: the version of its files cannot be looked at", directory, e);
-      }
-    }
-  }
-
-  private static void checkReplica(Disk disk, Path directory) throws IOException {
-    for (Path checkpoint : CheckpointStore.files(directory)) {
-      refuseNewer(
-          checkpoint, CheckpointStore.formatOf(disk, checkpoint), CheckpointStore.FORMAT_VERSION);
-    }
-    refuseNewerText(disk, directory.resolve(ReplicaDirectories.ID_FILE));
+  public static DataDirectory open(Disk disk, Path dataDir, int brokerId, String clusterId) {
     try {
-      SegmentFormat.refuseNewer(disk, directory);
+      for (String name : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
+        Path file = DataLayout.raft(dataDir).resolve(name);
+        DataDirectory.checkVersion(
+            file, HardStateStore.formatOf(disk, file), HardStateStore.FORMAT_VERSION);
+      }
+      for (Path file : DataLayout.propertiesFiles(dataDir)) {
+        new ChecksummedProperties(disk, file).load();
+      }
+      for (Path replica : DataLayout.replicas(disk, dataDir)) {
+        checkReplicaVersions(disk, replica);
+      }
+    } catch (IOException e) {
+      throw new DataDirectoryException("open", dataDir, e);
+    }
+    return DataDirectory.open(disk, dataDir, brokerId, clusterId);
+  }
+
+  private static void checkReplicaVersions(Disk disk, Path directory) {
+    try {
+      for (Path file : CheckpointStore.files(directory)) {
+        DataDirectory.checkVersion(
+            file, CheckpointStore.formatOf(disk, file), CheckpointStore.FORMAT_VERSION);
+      }
+      new ChecksummedProperties(disk, directory.resolve(DataLayout.REPLICA_ID)).load();
+      for (SegmentName name : SegmentName.listSegments(disk, directory)) {
+        try (DiskFile file = disk.open(name.log(directory), false)) {
+          SegmentHeader.read(file, name.log(directory));
+        }
+      }
     } catch (LogFormatException e) {
-      throw refused(e.getMessage());
+      throw new DataDirectoryException(e.getMessage());
+    } catch (IOException e) {
+      // One unreadable replica must not stop the broker. It reports the error when it starts.
+      LOG.warn("Failed to check the format versions in {}", directory, e);
     }
-  }
-
-  private static void refuseNewerText(Disk disk, Path path) throws IOException {
-    ChecksummedProperties file =
-        new ChecksummedProperties(disk, path, ChecksummedProperties.FIRST_FORMAT);
-    if (file.exists()) {
-      file.checkVersion();
-    }
-  }
-
-  private static void refuseNewer(Path file, int stored, int known) {
-    if (stored > known) {
-      throw refused(
-          file
-              + " has format version "
-              + stored
-              + ", this version knows up to "
-              + known
-              + ": start the version that wrote it");
-    }
-  }
-
-  private static DataDirectoryException refused(String line) {
-    return new DataDirectoryException(line + ". Nothing was changed");
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.raft.ReplicaSpec;
@@ -34,9 +35,7 @@ public final class MetadataMembership {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataMembership.class);
 
-  public static final String FILE = "meta-replica";
   private static final String IDX = "idx";
-  private static final int FORMAT = 1;
 
   private final DataDirectory directory;
   private final ReplicaManager replicas;
@@ -56,7 +55,7 @@ public final class MetadataMembership {
     this.replicas = replicas;
     this.group = group;
     this.executor = executor;
-    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
+    file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.METADATA_MEMBERSHIP));
     idx =
         file.exists()
             ? Integer.parseInt(directory.read(file).get(IDX))

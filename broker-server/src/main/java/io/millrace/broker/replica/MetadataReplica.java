@@ -2,8 +2,8 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.datadir.RaftDirectory;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
@@ -13,7 +13,6 @@ import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.transport.PeerIds;
-import java.nio.ByteBuffer;
 import java.util.UUID;
 
 /**
@@ -40,7 +39,7 @@ final class MetadataReplica implements StateMachineFactory {
     return new ReplicaSpec(
         MetadataGroup.NAME,
         MetadataGroup.NAME + "-" + identity.clusterId(),
-        RaftDirectory.meta(directory.raft()),
+        DataLayout.metadataLog(directory.path()),
         new LogIdentity(identity.clusterId(), NO_TOPIC, 0),
         new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
         PeerIds.of(identity.id(), idx),
@@ -57,11 +56,5 @@ final class MetadataReplica implements StateMachineFactory {
   @Override
   public void ended(ReplicaStateMachine stateMachine) {
     // The last state stays readable.
-  }
-
-  /** No TIME entries here: nothing of the metadata depends on time. */
-  @Override
-  public long logTimeOf(ByteBuffer timeBatch) {
-    return -1;
   }
 }

@@ -1,7 +1,6 @@
 package io.millrace.broker.replica;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.log.PartitionLog;
@@ -13,9 +12,6 @@ import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.StateMachineFactory;
-import io.millrace.broker.state.message.TimeEntry;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 import java.util.Map;
 
@@ -51,15 +47,6 @@ record PartitionFactory(
     partition.shutDown();
     serving.remove(key(), partition);
     leaders.localStopped(id.topicId(), id.partition());
-  }
-
-  @Override
-  public long logTimeOf(ByteBuffer timeBatch) {
-    try {
-      return TimeEntry.parseFrom(ControlBatch.decode(timeBatch).value()).getLogTimeMillis();
-    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
-      throw new IllegalStateException(id + ": a TIME entry cannot be decoded", e);
-    }
   }
 
   @Override

@@ -3,7 +3,7 @@ package io.millrace.broker.replica;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.datadir.ChecksummedProperties;
-import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -13,34 +13,27 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The directories of this broker's partitions, and whose they are.
+ * Creates, identifies and deletes the directories of this broker's replicas.
  *
  * <pre>
- * topics/&lt;topic uuid&gt;-&lt;partition&gt;/     a replica: replica.id, segments, checkpoints
- * topics/aside-&lt;topic uuid&gt;-&lt;partition&gt;.&lt;n&gt;/   moved out of the way, never read again
- * topics/gone-&lt;topic uuid&gt;-&lt;partition&gt;.&lt;idx&gt;/  of a replica that left its group; being deleted
+ * topics/UUID-PARTITION/            a replica
+ * topics/aside-UUID-PARTITION.N/    quarantined
+ * topics/gone-UUID-PARTITION.IDX/   being deleted
  * </pre>
  *
- * <p>{@code replica.id} names cluster, incarnation and idx; it is written last, so a directory
- * without it was never finished and holds nothing.
- *
- * <p>Threads: the reconciler's; {@link #create} of different replicas several at once. Durability:
- * each change is fsynced, its directory entry too, when the method returns.
+ * <p>{@code replica.id} is written last and marks a directory as complete. Every change is durable
+ * on return. The reconciler calls all methods, and may create different replicas concurrently.
  */
 public final class ReplicaDirectories {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaDirectories.class);
 
-  public static final String ID_FILE = "replica.id";
-  public static final int FORMAT = 1;
   private static final String QUARANTINE_PREFIX = "aside-";
   private static final String DELETED_PREFIX = "gone-";
-  private static final Pattern NAME = Pattern.compile("([0-9a-f-]{36})-([0-9]{1,9})");
 
   private final Disk disk;
   private final Path topics;
@@ -55,13 +48,13 @@ public final class ReplicaDirectories {
   }
 
   public Path of(ReplicaId id) {
-    return topics.resolve(id.topicId() + "-" + id.partition());
+    return topics.resolve(DataLayout.replicaName(id.topicId(), id.partition()));
   }
 
   public Set<ReplicaId> all() throws IOException {
     Set<ReplicaId> all = new TreeSet<>();
     for (Path directory : disk.list(topics)) {
-      Matcher name = NAME.matcher(directory.getFileName().toString());
+      Matcher name = DataLayout.REPLICA_NAME.matcher(directory.getFileName().toString());
       if (name.matches()) {
         all.add(
             new ReplicaId(
@@ -72,15 +65,7 @@ public final class ReplicaDirectories {
   }
 
   private int idxOf(Path directory) throws IOException {
-    ChecksummedProperties file = idFile(directory);
-    if (!file.exists()) {
-      return 0;
-    }
-    try {
-      return Integer.parseInt(file.read().getOrDefault("idx", "0"));
-    } catch (DataDirectoryException | NumberFormatException unreadable) {
-      return 0; // Its state is EMPTY then, whatever idx it had.
-    }
+    return Integer.parseInt(idFile(directory).load().values().getOrDefault("idx", "0"));
   }
 
   public DirectoryState state(ReplicaId id) throws IOException {
@@ -92,13 +77,14 @@ public final class ReplicaDirectories {
     if (!file.exists()) {
       return DirectoryState.EMPTY;
     }
-    String corruption = file.corruption();
+    ChecksummedProperties.Content content = file.load();
+    String corruption = content.corruption();
     if (corruption != null) {
-      // As if it were missing: what else is there says whose it is, too, and is looked through.
-      LOG.warn("{} is damaged: {}", directory.resolve(ID_FILE), corruption);
+      // Treat it as missing. The segment headers also identify the log, and repair checks them.
+      LOG.warn("{} is corrupt: {}", directory.resolve(DataLayout.REPLICA_ID), corruption);
       return DirectoryState.EMPTY;
     }
-    return file.read().equals(identity(id)) ? DirectoryState.PRESENT : DirectoryState.FOREIGN;
+    return content.values().equals(identity(id)) ? DirectoryState.PRESENT : DirectoryState.FOREIGN;
   }
 
   public void create(ReplicaId id) throws IOException {
@@ -121,8 +107,7 @@ public final class ReplicaDirectories {
   }
 
   /**
-   * Deletes a replica's directory, what was set aside of it, and what an earlier deletion left that
-   * did not come to its end.
+   * Deletes a replica's directory, its quarantined copies and leftovers of interrupted deletions.
    */
   public void deleteAll(ReplicaId id) throws IOException {
     markForDeletion(id);
@@ -141,17 +126,17 @@ public final class ReplicaDirectories {
     disk.syncDirectory(topics);
   }
 
-  /** Takes a directory away for good, in a way that can be gone on with after a crash. */
+  /** Renames a directory atomically, so that its deletion can resume after a crash. */
   public void markForDeletion(ReplicaId id) throws IOException {
     Path directory = of(id);
     if (disk.exists(directory)) {
-      deleteMarked(id); // Of an attempt whose directory came back from somewhere.
+      deleteMarked(id); // Left by an earlier attempt.
       disk.rename(directory, deletedPath(id));
       disk.syncDirectory(topics);
     }
   }
 
-  /** Deletes what {@link #markForDeletion} left; nothing there is fine. */
+  /** Deletes the directory renamed by {@link #markForDeletion}, if it exists. */
   public void deleteMarked(ReplicaId id) throws IOException {
     if (disk.exists(deletedPath(id))) {
       deleteTree(deletedPath(id));
@@ -187,6 +172,6 @@ public final class ReplicaDirectories {
   }
 
   private ChecksummedProperties idFile(Path directory) {
-    return new ChecksummedProperties(disk, directory.resolve(ID_FILE), FORMAT);
+    return new ChecksummedProperties(disk, directory.resolve(DataLayout.REPLICA_ID));
   }
 }

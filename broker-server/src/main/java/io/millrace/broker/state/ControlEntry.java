@@ -67,9 +67,4 @@ public sealed interface ControlEntry {
             + " is unknown to this version's partitions: upgrade this broker",
         null);
   }
-
-  /** Log time in a TIME batch, -1 in any other. */
-  static long logTimeOf(ByteBuffer batch) {
-    return decode(batch) instanceof Time time ? time.logTimeMillis() : -1;
-  }
 }

@@ -9,6 +9,7 @@ import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.io.WriteBufferPool;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -44,11 +45,11 @@ class DataDirectoryTest {
   }
 
   private LocalBroker format() {
-    return DataDirectory.format(disk, dir, "shop", 1, List.of(3, 1, 2));
+    return BrokerStorage.format(disk, dir, "shop", 1, List.of(3, 1, 2));
   }
 
   private DataDirectory open() {
-    return DataDirectory.open(disk, dir, 1, "");
+    return BrokerStorage.open(disk, dir, 1, "");
   }
 
   private Map<String, String> content() throws IOException {
@@ -62,7 +63,7 @@ class DataDirectoryTest {
     return content;
   }
 
-  private void refusesChangingNothing(String message) throws IOException {
+  private void assertOpenRejected(String message) throws IOException {
     Map<String, String> before = content();
     assertThatThrownBy(this::open)
         .isInstanceOf(DataDirectoryException.class)
@@ -71,7 +72,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void formatMakesWhatOpenReads() {
+  void opensFormattedDirectory() {
     LocalBroker formatted = format();
     assertThat(DataDirectory.isFormatted(disk, dir)).isTrue();
     try (DataDirectory opened = open()) {
@@ -88,14 +89,25 @@ class DataDirectoryTest {
   }
 
   @Test
-  void everyFormatIsAnotherIncarnation() {
+  void formatsAndOpensFreshVolume() throws IOException {
+    Files.createDirectories(dir.resolve("lost+found"));
+    assertOpenRejected("is not formatted");
+    LocalBroker formatted = format();
+    try (DataDirectory opened = open()) {
+      assertThat(opened.identity()).isEqualTo(formatted);
+    }
+    assertThat(dir.resolve("lost+found")).isDirectory();
+  }
+
+  @Test
+  void eachFormatCreatesNewIncarnation() {
     LocalBroker first = format();
     dir = parent.resolve("other");
     assertThat(format().incarnation()).isNotEqualTo(first.incarnation());
   }
 
   @Test
-  void formatRefusesADirectoryWithData() throws IOException {
+  void formatRejectsNonEmptyDirectory() throws IOException {
     Files.createDirectories(dir.resolve("topics"));
     Files.writeString(dir.resolve("a"), "x");
     Files.writeString(dir.resolve("b"), "x");
@@ -103,45 +115,42 @@ class DataDirectoryTest {
     assertThatThrownBy(this::format)
         .isInstanceOf(DataDirectoryException.class)
         .hasMessage(
-            "data directory "
+            "Data directory "
                 + dir
-                + " is not empty (a, b, c and 1 more). Nothing was changed; format needs a new or"
-                + " empty directory");
+                + " is not empty (it contains a). Format a new or empty directory");
     assertThat(content()).containsOnlyKeys("a", "b", "c");
   }
 
   @Test
-  void formatTwiceIsRefused() throws IOException {
+  void formatRejectsFormattedDirectory() throws IOException {
     format();
     Map<String, String> before = content();
-    assertThatThrownBy(this::format)
-        .hasMessageContaining("is not empty (broker.id, broker.id.copy)");
+    assertThatThrownBy(this::format).hasMessageContaining("is not empty (it contains broker.id)");
     assertThat(content()).isEqualTo(before);
   }
 
   @Test
   void formatChecksItsArguments() {
-    assertThatThrownBy(() -> DataDirectory.format(disk, dir, "a b", 1, List.of(1)))
-        .hasMessage("cluster id \"a b\" is not 1 to 64 letters, digits, dots, dashes or _");
-    assertThatThrownBy(() -> DataDirectory.format(disk, dir, "shop", 0, List.of(1)))
-        .hasMessage("broker id 0 is outside 1..65535");
-    assertThatThrownBy(() -> DataDirectory.format(disk, dir, "shop", 1, List.of(1, 2)))
-        .hasMessage(
-            "bootstrap voters [1, 2]: 1, 3 or 5 different broker ids are needed, or none for a broker that joins");
-    assertThatThrownBy(() -> DataDirectory.format(disk, dir, "shop", 1, List.of(1, 2, 2)))
+    assertThatThrownBy(() -> BrokerStorage.format(disk, dir, "a b", 1, List.of(1)))
+        .hasMessage("Cluster id \"a b\" must be 1 to 64 letters, digits, '.', '-' or '_'");
+    assertThatThrownBy(() -> BrokerStorage.format(disk, dir, "shop", 0, List.of(1)))
+        .hasMessage("Broker id 0 is outside 1..65535");
+    assertThatThrownBy(() -> BrokerStorage.format(disk, dir, "shop", 1, List.of(1, 2)))
+        .hasMessage("Initial voters [1, 2] must be 1, 3 or 5 different broker ids");
+    assertThatThrownBy(() -> BrokerStorage.format(disk, dir, "shop", 1, List.of(1, 2, 2)))
         .hasMessageContaining("[1, 2, 2]");
     assertThat(dir).doesNotExist();
   }
 
   @Test
-  void aCrashBetweenTheTemporaryFileAndTheRenameLeavesAnEmptyDirectory() {
+  void interruptedFormatCanBeRepeated() {
     disk.failRename = true;
     assertThatThrownBy(this::format)
-        .hasMessageContaining("cannot format")
+        .hasMessageContaining("Cannot format")
         .hasMessageContaining("rename");
     assertThat(dir.resolve("broker.id.tmp")).exists();
     assertThat(DataDirectory.isFormatted(disk, dir)).isFalse();
-    assertThatThrownBy(this::open).hasMessageContaining("is empty; make it with format first");
+    assertThatThrownBy(this::open).hasMessageContaining("is not formatted");
     disk.failRename = false;
     LocalBroker identity = format();
     try (DataDirectory opened = open()) {
@@ -150,7 +159,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void theIdentityIsSyncedBeforeItGetsItsName() {
+  void syncsIdentityBeforeRename() {
     format();
     assertThat(disk.events)
         .containsSubsequence(
@@ -158,48 +167,49 @@ class DataDirectoryTest {
   }
 
   @Test
-  void openNeedsADirectoryThatWasFormatted() throws IOException {
+  void rejectsUnformattedDirectory() throws IOException {
     assertThatThrownBy(this::open)
-        .hasMessage("data directory " + dir + " does not exist; make it with format first");
+        .hasMessage(
+            "Data directory " + dir + " is not formatted. Run `bin/millrace broker format`");
     Files.createDirectories(dir);
-    refusesChangingNothing("data directory " + dir + " is empty; make it with format first");
+    assertOpenRejected("Data directory " + dir + " is not formatted");
     assertThat(dir.resolve("lock")).doesNotExist();
   }
 
   @Test
-  void aMissingIdBesideDataIsRefused() throws IOException {
+  void rejectsDataWithoutIdentity() throws IOException {
     format();
     Files.createDirectories(dir.resolve("topics"));
     Files.delete(dir.resolve("broker.id"));
     Files.delete(dir.resolve("broker.id.copy"));
-    refusesChangingNothing(
-        "broker.id is missing beside data in "
+    assertOpenRejected(
+        "broker.id and its copy are unusable: the file is missing. Check data.dir. To"
+            + " resync this broker from the others, move "
             + dir
-            + " (topics); put it back, or correct data.dir. Nothing was changed. The other brokers"
-            + " can fill this one anew: run `bin/millrace cluster wipe 1`");
+            + " away");
   }
 
   @Test
-  void anotherBrokerOrClusterIsRefusedNamingBoth() throws IOException {
+  void rejectsOtherBrokerOrCluster() throws IOException {
     format();
     Map<String, String> before = content();
-    assertThatThrownBy(() -> DataDirectory.open(disk, dir, 2, ""))
-        .hasMessageContaining("belongs to broker 1, the configuration is of broker 2");
-    assertThatThrownBy(() -> DataDirectory.open(disk, dir, 1, "bank"))
-        .hasMessageContaining("belongs to cluster shop, the configuration is of cluster bank");
+    assertThatThrownBy(() -> BrokerStorage.open(disk, dir, 2, ""))
+        .hasMessageContaining("belongs to broker 1, not 2");
+    assertThatThrownBy(() -> BrokerStorage.open(disk, dir, 1, "bank"))
+        .hasMessageContaining("belongs to cluster shop, not bank");
     assertThat(content()).isEqualTo(before);
-    DataDirectory.open(disk, dir, 1, "shop").close();
+    BrokerStorage.open(disk, dir, 1, "shop").close();
   }
 
   @ParameterizedTest
   @ValueSource(strings = {"format=2\nanything=else\n", "format=17\n"})
-  void aNewerFormatIsRefused(String text) throws IOException {
+  void rejectsNewerFormat(String text) throws IOException {
     format();
     open().closeCleanly();
     for (String name : List.of("broker.id", "last-run")) {
       byte[] before = Files.readAllBytes(dir.resolve(name));
       Files.writeString(dir.resolve(name), text + "crc32c=" + crc(text) + "\n");
-      refusesChangingNothing("written by a newer version; this one knows up to 1");
+      assertOpenRejected("but this release supports up to 1");
       Files.write(dir.resolve(name), before);
     }
   }
@@ -210,9 +220,8 @@ class DataDirectoryTest {
     return String.format("%08x", crc.getValue());
   }
 
-  /** One replica's checkpoint with a flipped bit must not keep the others down. */
   @Test
-  void aFlippedBitInAVersionIsLeftToItsReplica() throws IOException {
+  void corruptCheckpointVersionDoesNotStopBroker() throws IOException {
     format();
     Path replica = dir.resolve("topics/01234567-89ab-cdef-0123-456789abcdef-0");
     Files.createDirectories(replica);
@@ -221,7 +230,7 @@ class DataDirectoryTest {
     header.put(new byte[] {'M', 'R', 'C', 'P', 0, 3});
     header.putShort((short) Crc32c.of(header, 0, 6));
     Files.write(checkpoint, header.array());
-    refusesChangingNothing(checkpoint + " has format version 3, this version knows up to 1");
+    assertOpenRejected(checkpoint + " has format version 3, but this release supports up to 1");
     header.put(5, (byte) 7);
     Files.write(checkpoint, header.array());
     open().close();
@@ -229,7 +238,7 @@ class DataDirectoryTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"broker.id", "broker.id.copy"})
-  void oneOfTheTwoIdsIsMadeAgainFromTheOther(String name) throws IOException {
+  void restoresIdentityFromOtherCopy(String name) throws IOException {
     LocalBroker identity = format();
     byte[] good = Files.readAllBytes(dir.resolve(name));
     byte[] flipped = good.clone();
@@ -248,39 +257,41 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aDamagedIdIsRefused() throws IOException {
+  void rejectsIdentityWhenBothCopiesAreCorrupt() throws IOException {
     format();
     Files.write(dir.resolve("broker.id.copy"), new byte[0]);
     Path id = dir.resolve("broker.id");
     String good = Files.readString(id);
     Files.writeString(id, good.replace("broker=1", "broker=2"));
-    refusesChangingNothing("broker.id is damaged: its crc32c is ");
+    assertOpenRejected("broker.id and its copy are unusable: the checksum does not match");
     Files.writeString(id, good.substring(0, good.length() / 2));
-    refusesChangingNothing("broker.id is damaged: ");
+    assertOpenRejected("broker.id and its copy are unusable");
     Files.writeString(id, "");
-    refusesChangingNothing("broker.id is damaged: ");
+    assertOpenRejected("broker.id and its copy are unusable");
     Files.write(id, new byte[100_000]);
-    refusesChangingNothing("it has 100000 bytes, the limit is 65536");
+    assertOpenRejected("broker.id and its copy are unusable");
     Files.writeString(id, good);
     open().close();
   }
 
   @Test
-  void aSecondStartInTheSameProcessNamesThePid() {
+  void lockExcludesSameProcess() {
     format();
     long pid = ProcessHandle.current().pid();
-    try (DataDirectory first = open()) {
+    DataDirectory first = open();
+    try (first) {
       assertThatThrownBy(this::open)
           .isInstanceOf(DataDirectoryException.class)
-          .hasMessageContaining("is in use by process " + pid + "; stop that broker first");
+          .hasMessageContaining("is in use by process " + pid + ". Stop that broker");
     }
     assertThatCode(() -> open().close()).doesNotThrowAnyException();
   }
 
   @Test
-  void aSecondStartFromAnotherProcessNamesThePid() throws Exception {
+  void lockExcludesOtherProcess() throws Exception {
     format();
-    try (DataDirectory first = open()) {
+    DataDirectory first = open();
+    try (first) {
       Process second =
           new ProcessBuilder(
                   Path.of(System.getProperty("java.home"), "bin", "java").toString(),
@@ -298,7 +309,7 @@ class DataDirectoryTest {
       } finally {
         second.destroyForcibly();
       }
-      // The refused attempt of this process must not have dropped the lock either.
+      // The lock must survive the rejected attempt.
       assertThatThrownBy(this::open).hasMessageContaining("is in use");
     }
   }
@@ -307,16 +318,16 @@ class DataDirectoryTest {
   static final class Opener {
     public static void main(String[] arguments) {
       try {
-        DataDirectory.open(new LocalDisk(), Path.of(arguments[0]), 1, "").close();
-      } catch (DataDirectoryException refused) {
-        System.out.println(refused.getMessage());
+        BrokerStorage.open(new LocalDisk(), Path.of(arguments[0]), 1, "").close();
+      } catch (DataDirectoryException rejected) {
+        System.out.println(rejected.getMessage());
         System.exit(1);
       }
     }
   }
 
   @Test
-  void aCleanStopIsRemembered() {
+  void recordsCleanShutdown() {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -330,7 +341,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aKilledProcessLosesNothingThatWasWritten() {
+  void processCrashIsNotPowerLoss() {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -343,7 +354,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aLostMachineIsRememberedUntilRecoveryIsComplete() {
+  void remembersPowerLossUntilRecovered() {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -363,7 +374,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aStopBeforeRecoveryLeavesNoCleanMark() {
+  void shutdownBeforeRecoveryIsUnclean() {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -377,7 +388,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aStopBeforeTheEndOfAStartThatHadNothingToRecoverIsClean() {
+  void earlyShutdownAfterCleanRunStaysClean() {
     format();
     open().closeCleanly();
     disk.bootId = "boot-2";
@@ -391,7 +402,7 @@ class DataDirectoryTest {
   }
 
   @Test
-  void aMissingRunFileBesideDataMeansTheWorst() throws IOException {
+  void missingLastRunFileMeansPowerLoss() throws IOException {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -405,9 +416,8 @@ class DataDirectoryTest {
     }
   }
 
-  /** Whatever becomes of it, it stops nobody and never says that all is well when it is not. */
   @Test
-  void aDamagedRunFileMeansTheWorstAndIsWrittenAnew() throws IOException {
+  void corruptLastRunFileMeansPowerLoss() throws IOException {
     format();
     DataDirectory first = open();
     first.markRecovered();
@@ -440,33 +450,30 @@ class DataDirectoryTest {
     }
   }
 
-  /** Either what was written, or the worst; there is nothing between. */
   @Test
-  void everyFlippedBitAndEveryCutOfARunFile() throws IOException {
+  void detectsEveryBitFlipAndTruncationOfLastRunFile() throws IOException {
     SimulatedDisk simulated = new SimulatedDisk(1);
     Path data = Path.of("/data");
     simulated.createDirectory(data);
-    LastRunFile run = new LastRunFile(simulated, data, true);
-    run.begin();
-    run.stopped();
-    LastRunFile.State written = new LastRunFile(simulated, data, false).previous();
-    assertThat(written.clean()).isTrue();
+    new LastRunFile(simulated, data).stopped();
     Path lastRun = data.resolve("last-run");
     byte[] good = simulated.content(lastRun);
-    int worst = 0;
+    int detected = 0;
     for (int bit = 0; bit < good.length * 8; bit++) {
       simulated.put(lastRun, flipped(good, bit));
-      LastRunFile.State found = new LastRunFile(simulated, data, false).previous();
-      assertThat(found).as("bit %d", bit).isIn(written, LastRunFile.State.POWER_LOSS);
-      worst += found.equals(written) ? 0 : 1;
+      LastRunFile found = new LastRunFile(simulated, data);
+      assertThat(found.previousBootId())
+          .as("bit %d", bit)
+          .isEqualTo(found.wasClean() ? simulated.bootId() : "");
+      detected += found.unsyncedBytesMayBeLost() ? 1 : 0;
     }
-    // All but blanks behind the last line.
-    assertThat(worst).isGreaterThan(good.length * 8 - 8);
+    // Only the trailing newline can change unnoticed.
+    assertThat(detected).isGreaterThan(good.length * 8 - 8);
     for (int size = 0; size < good.length - 1; size++) {
       simulated.put(lastRun, Arrays.copyOf(good, size));
-      assertThat(new LastRunFile(simulated, data, false).previous())
-          .as("cut to %d bytes", size)
-          .isEqualTo(LastRunFile.State.POWER_LOSS);
+      assertThat(new LastRunFile(simulated, data).unsyncedBytesMayBeLost())
+          .as("truncated to %d bytes", size)
+          .isTrue();
     }
   }
 
@@ -476,9 +483,7 @@ class DataDirectoryTest {
     return copy;
   }
 
-  /**
-   * The real disk with a boot id to choose, a list of what happened, and a rename that can fail.
-   */
+  /** The local disk with a settable boot id, an event log and injectable rename failures. */
   private static final class TestDisk implements Disk {
 
     private final LocalDisk real = new LocalDisk();

@@ -15,12 +15,10 @@ import org.junit.jupiter.api.io.TempDir;
 class ReadOnlyDiskTest {
 
   @TempDir Path directory;
-  private final Disk disk = new ReadOnlyDisk();
+  private final Disk disk = LocalDisk.readOnly();
 
-  private static void isRefused(ThrowingCallable change) {
-    assertThatThrownBy(change)
-        .isInstanceOf(UnsupportedOperationException.class)
-        .hasMessageStartingWith("read-only: refused to");
+  private static void assertRejected(ThrowingCallable change) {
+    assertThatThrownBy(change).isInstanceOf(IllegalStateException.class);
   }
 
   @Test
@@ -32,16 +30,14 @@ class ReadOnlyDiskTest {
       assertThat(file.readFully(bytes, 4)).isTrue();
       assertThat(new String(bytes.array())).isEqualTo("ent");
       assertThat(file.size()).isEqualTo(7);
-      isRefused(() -> file.write(ByteBuffer.allocate(1), 0));
-      isRefused(() -> file.truncate(0));
-      isRefused(file::sync);
+      assertRejected(() -> file.write(ByteBuffer.allocate(1), 0));
+      assertRejected(() -> file.truncate(0));
     }
-    isRefused(() -> disk.open(path, true));
-    isRefused(() -> disk.delete(path));
-    isRefused(() -> disk.rename(path, directory.resolve("b")));
-    isRefused(() -> disk.createDirectory(directory.resolve("c")));
-    isRefused(() -> disk.syncDirectory(directory));
-    isRefused(disk::writeBuffers);
+    assertRejected(() -> disk.open(path, true));
+    assertRejected(() -> disk.delete(path));
+    assertRejected(() -> disk.rename(path, directory.resolve("b")));
+    assertRejected(() -> disk.createDirectory(directory.resolve("c")));
+
     assertThatThrownBy(() -> disk.open(directory.resolve("missing"), false))
         .isInstanceOf(NoSuchFileException.class);
     assertThat(disk.list(directory)).containsExactly(path);

@@ -38,11 +38,6 @@ class LogPrefixTest {
         public void rolled() {
           rolls++;
         }
-
-        @Override
-        public long logTimeOf(ByteBuffer timeBatch) {
-          return TestBatches.timeOf(timeBatch);
-        }
       };
 
   private PartitionLog open(long segmentMillis) throws IOException {

@@ -70,11 +70,6 @@ public final class LogScript implements LogListener {
     storedMark = log == null ? storedMark : log.recoveryPoint();
   }
 
-  @Override
-  public long logTimeOf(ByteBuffer timeBatch) {
-    return TestBatches.timeOf(timeBatch);
-  }
-
   // -------------------------------------------------------------------------------------
   // operations
 

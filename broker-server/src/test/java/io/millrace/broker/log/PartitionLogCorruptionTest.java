@@ -120,7 +120,7 @@ class PartitionLogCorruptionTest {
     PartitionLog again = open(FsyncPolicy.OS, RecoveryHint.NONE);
     assertThatThrownBy(() -> again.read(1))
         .isInstanceOf(CorruptLogException.class)
-        .hasMessageContaining("entries 1 to 1")
+        .hasMessageContaining("Cannot read entry 1")
         .hasMessageContaining("checksum");
     assertThat(again.read(2)).isNotNull();
   }
@@ -133,7 +133,7 @@ class PartitionLogCorruptionTest {
       assertThat(log.lastIndex()).isEqualTo(6);
       assertThat(log.recovery().truncatedBytes()).isEqualTo(800);
       assertThat(log.recovery().firstTruncatedIndex()).isEqualTo(7);
-      assertThat(log.recovery().summary()).contains("cut 800 bytes from index 7 on");
+      assertThat(log.recovery().summary()).contains("truncated 800 unsynced bytes at index 7");
       append(log, 1);
     }
     try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT))) {
@@ -247,7 +247,7 @@ class PartitionLogCorruptionTest {
     before = disk.allContent();
     assertThatThrownBy(() -> open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT)))
         .isInstanceOf(LogFormatException.class)
-        .hasMessageContaining("segment format version 2, this broker knows up to 1");
+        .hasMessageContaining("format version 2, but this release supports up to 1");
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
@@ -462,7 +462,7 @@ class PartitionLogCorruptionTest {
     byte[] content = disk.content(first);
     disk.flip(first, content.length - 30, 2);
     try (PartitionLog again = open(FsyncPolicy.ALWAYS, RecoveryHint.NONE)) {
-      assertThat(again.recovery().summary()).contains("footer").contains("written again");
+      assertThat(again.recovery().summary()).contains("rewrote the footer");
       assertThat(again.lastIndex()).isEqualTo(40);
       assertThat(disk.content(first)).isEqualTo(content);
     }

@@ -148,11 +148,6 @@ class PartitionLogReadTest {
 
           @Override
           public void lowerRecoveryPoint(RecoveryPoint mark) {}
-
-          @Override
-          public long logTimeOf(ByteBuffer timeBatch) {
-            return TestBatches.timeOf(timeBatch);
-          }
         };
     PartitionLog log = open(2000, times);
     log.append(
@@ -180,9 +175,8 @@ class PartitionLogReadTest {
                   + "term 6 from index 5 offset 6]");
     }
     SegmentMetadata second =
-        SegmentMetadata.inspect(
-            disk, LogScript.DIRECTORY, new SegmentName(6, 6), LogScript.IDENTITY);
-    assertThat(second.header().logTime()).isEqualTo(2000);
+        SegmentMetadata.read(disk, LogScript.DIRECTORY, new SegmentName(6, 6), LogScript.IDENTITY);
+    assertThat(second.start().header().logTime()).isEqualTo(2000);
   }
 
   @Test

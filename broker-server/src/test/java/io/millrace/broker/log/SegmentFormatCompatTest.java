@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -52,7 +53,12 @@ class SegmentFormatCompatTest {
                 + "ffffffffffffffffffffffffffffffffff00000000860100000008000003e9720001000000000005"
                 + "0102030405060708090a0b0c0d0e0f10000000000000030400000000000001020000011f71fb04cb"
                 + "0007636c757374657200");
-    assertThat(SegmentHeader.decode(head.encode())).isEqualTo(head);
+    Path path = Path.of("/segment.log");
+    SimulatedDisk disk = new SimulatedDisk(1);
+    disk.put(path, head.encode().array());
+    try (DiskFile file = disk.open(path, false)) {
+      assertThat(SegmentHeader.read(file, path).header()).isEqualTo(head);
+    }
   }
 
   @Test
@@ -79,7 +85,7 @@ class SegmentFormatCompatTest {
         .isEqualTo(
             "00000000000000010000000000000002000000000000000300000000000000040000000000000005"
                 + "00000006000000070000000800000009020000000ff7c5d3");
-    assertThat(IndexEntry.isIntact(bytes, 0)).isTrue();
+
     assertThat(IndexEntry.read(bytes, 0)).isEqualTo(entry);
     RecoveryPointSlot mark = new RecoveryPointSlot(1, 2, 3, 4, true);
     assertThat(hex(mark.encode()))

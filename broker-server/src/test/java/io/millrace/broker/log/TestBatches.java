@@ -1,6 +1,7 @@
 package io.millrace.broker.log;
 
 import io.millrace.broker.io.FileRange;
+import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
@@ -40,15 +41,9 @@ public final class TestBatches {
     return ControlBatch.encode(ControlType.COMMIT.code(), value);
   }
 
-  /** A TIME batch as {@link #TIMES} reads it. */
   public static ByteBuffer time(long millis) {
     return ControlBatch.encode(
-        ControlType.TIME.code(), ByteBuffer.allocate(Long.BYTES).putLong(millis).array());
-  }
-
-  /** Reads {@link #time}: the value ends one byte before the batch. */
-  public static long timeOf(ByteBuffer batch) {
-    return batch.getLong(batch.limit() - 1 - Long.BYTES);
+        ControlType.TIME, TimeEntry.newBuilder().setLogTimeMillis(millis).build());
   }
 
   private static ByteBuffer seal(ByteBuffer batch) {

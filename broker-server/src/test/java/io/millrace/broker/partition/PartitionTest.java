@@ -10,7 +10,6 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.UnknownControlEntryException;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.broker.state.message.PartitionImage;
-import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -239,14 +238,6 @@ class PartitionTest {
     assertThatThrownBy(
             () -> fixture.newPartition().restore(ByteString.copyFromUtf8("garbage"), 2, 1))
         .isInstanceOf(IllegalStateException.class);
-  }
-
-  @Test
-  void logTimeOfAnEntryIsReadableWithoutAPartition() {
-    ByteBuffer time =
-        ControlBatch.encode(ControlType.TIME, TimeEntry.newBuilder().setLogTimeMillis(77).build());
-    assertThat(Partition.logTimeOf(time)).isEqualTo(77);
-    assertThat(Partition.logTimeOf(noOp())).isEqualTo(-1);
   }
 
   // --------------------------------------------------------------------------------- listOffsets

@@ -63,7 +63,7 @@ class DirectoryKillPointsTest {
     private void format() {
       if (!DataDirectory.isFormatted(disk, data)) {
         assertThat(identity).as("a format that was answered is not forgotten").isNull();
-        DataDirectory.format(disk, data, CLUSTER, 1, List.of(1));
+        BrokerStorage.format(disk, data, CLUSTER, 1, List.of(1));
       }
     }
 
@@ -83,7 +83,7 @@ class DirectoryKillPointsTest {
     }
 
     private void openAndJudge() {
-      open = DataDirectory.open(disk, data, 1, CLUSTER);
+      open = BrokerStorage.open(disk, data, 1, CLUSTER);
       assertThat(identity).isIn(null, open.identity());
       identity = open.identity();
       if (writtenInBoot != null && !writtenInBoot.equals(disk.bootId())) {

@@ -154,11 +154,6 @@ final class ReplicaScenario implements KillPoints.Life {
     }
 
     @Override
-    public long logTimeOf(ByteBuffer timeBatch) {
-      return TestBatches.timeOf(timeBatch);
-    }
-
-    @Override
     public void ended(ReplicaStateMachine stateMachine) {
       throw new UnsupportedOperationException("this scenario runs no Raft node");
     }

@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.Broker;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -107,7 +107,7 @@ class ClusterSecretFileTest {
   /** The other brokers appear only in the data directory. */
   @Test
   void requiresASecretForInitialVoters() {
-    DataDirectory.format(new LocalDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
+    BrokerStorage.format(new LocalDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
     refused(config("1@127.0.0.1:7171", null), missing("[2, 3]"));
   }
 }

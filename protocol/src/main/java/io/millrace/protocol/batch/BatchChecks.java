@@ -3,12 +3,12 @@ package io.millrace.protocol.batch;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 
-/** The checks that reader and validator share. A batch lies between position and limit. */
+/** Structural checks shared by all readers. A batch lies between a buffer's position and limit. */
 final class BatchChecks {
 
   private BatchChecks() {}
 
-  /** Length and magic: after this every field of the header can be read. */
+  /** Checks length and magic, and returns the header. */
   static BatchHeader header(ByteBuffer batch) throws InvalidBatchException {
     int pos = batch.position();
     int available = batch.remaining();
@@ -17,7 +17,7 @@ final class BatchChecks {
           ErrorCode.INVALID_BATCH,
           "batch of " + available + " bytes is shorter than its header of " + BatchHeader.SIZE);
     }
-    // Magic first: the other formats have other fields where the length is compared.
+    // Check the magic first, because other formats have a different layout.
     byte magic = BatchHeader.magic(batch, pos);
     if (magic != BatchHeader.MAGIC) {
       throw new InvalidBatchException(
@@ -28,24 +28,24 @@ final class BatchChecks {
     if (size != available) {
       throw new InvalidBatchException(
           ErrorCode.INVALID_BATCH,
-          "batch says it has " + size + " bytes, but " + available + " are there");
+          "the length field specifies " + size + " bytes, but " + available + " are present");
     }
     return BatchHeader.read(batch, pos);
   }
 
-  /** After {@link #header}. */
+  /** Verifies the checksum. Call {@link #header} first. */
   static void crc(ByteBuffer batch) throws InvalidBatchException {
     int pos = batch.position();
     if (!BatchHeader.crcMatches(batch, pos, batch.remaining())) {
       throw new InvalidBatchException(
           ErrorCode.CORRUPT_BATCH,
           String.format(
-              "checksum of a batch of %d bytes does not match its content (it says %08x)",
+              "a batch of %d bytes does not match its checksum %08x",
               batch.remaining(), BatchHeader.crc(batch, pos)));
     }
   }
 
-  /** View of the bytes behind the header. */
+  /** Returns a view of the bytes after the header. */
   static ByteBuffer records(ByteBuffer batch) {
     return batch.duplicate().position(batch.position() + BatchHeader.SIZE);
   }

@@ -24,8 +24,8 @@ import java.nio.ByteBuffer;
  *      61      .  records               compressed as one block by the codec
  * </pre>
  *
- * <p>Buffers passed in have big endian order (the default). Positions are absolute; nothing changes
- * position or limit. Callers make sure that {@link #SIZE} bytes are there.
+ * <p>Buffers must be big endian and hold at least {@link #SIZE} bytes at the given position. All
+ * access is absolute, so position and limit never change.
  */
 public record BatchHeader(
     long baseOffset,
@@ -58,10 +58,10 @@ public record BatchHeader(
   public static final int BASE_SEQUENCE_OFFSET = 53;
   public static final int RECORD_COUNT_OFFSET = 57;
 
-  /** Bytes of the header; the records follow. */
+  /** The size of the header. */
   public static final int SIZE = 61;
 
-  /** Bytes up to and including batchLength, which it does not count. */
+  /** The size of baseOffset and batchLength, which batchLength does not include. */
   public static final int LOG_OVERHEAD = 12;
 
   public static final int CODEC_MASK = 0x07;
@@ -95,7 +95,7 @@ public record BatchHeader(
     return buf.getLong(pos + BASE_OFFSET_OFFSET);
   }
 
-  /** Bytes of the whole batch as its length field says; may be nonsense in an unchecked batch. */
+  /** Returns the total size according to the length field, without validating it. */
   public static long sizeInBytes(ByteBuffer buf, int pos) {
     return (long) buf.getInt(pos + BATCH_LENGTH_OFFSET) + LOG_OVERHEAD;
   }
@@ -136,15 +136,12 @@ public record BatchHeader(
     return (attributes(buf, pos) & CONTROL_BIT) != 0;
   }
 
-  /** Exclusive end: the base offset of the batch behind this one. */
+  /** Returns the offset after the last record. */
   public static long nextOffset(ByteBuffer buf, int pos) {
     return baseOffset(buf, pos) + lastOffsetDelta(buf, pos) + 1;
   }
 
-  /**
-   * Whether the batch at {@code pos} has its whole length inside the buffer's limit and a matching
-   * checksum. Says nothing about what the batch means.
-   */
+  /** Returns whether the buffer holds the complete batch and its checksum matches. */
   public static boolean isIntact(ByteBuffer buf, int pos) {
     if (buf.limit() - pos < SIZE) {
       return false;
@@ -158,10 +155,9 @@ public record BatchHeader(
   }
 
   /**
-   * Sets what a replica sets. Only ever on a copy of the header: the batch itself may be read by
-   * replicators at the same time.
+   * Sets the fields that each replica assigns. They are outside the checksum.
    *
-   * @param headerCopy the header at position 0
+   * @param headerCopy a private copy of the header, at position 0
    */
   public static void patch(ByteBuffer headerCopy, long baseOffset, int term) {
     headerCopy.putLong(BASE_OFFSET_OFFSET, baseOffset);
@@ -180,7 +176,7 @@ public record BatchHeader(
     return (attributes & TRANSACTIONAL_BIT) != 0;
   }
 
-  /** Null when the codec bits name no codec. */
+  /** Returns null if the codec is unknown. */
   public Compression compression() {
     return Compression.of(attributes & CODEC_MASK);
   }
@@ -189,17 +185,17 @@ public record BatchHeader(
     return producerId != NO_PRODUCER_ID;
   }
 
-  /** Of the last record; one below the base offset in a control batch. */
+  /** Returns the offset of the last record, or {@code baseOffset - 1} for a control batch. */
   public long lastOffset() {
     return baseOffset + lastOffsetDelta;
   }
 
-  /** Exclusive end: the base offset of the batch behind this one. */
+  /** Returns the offset after the last record. */
   public long nextOffset() {
     return lastOffset() + 1;
   }
 
-  /** Sequence of the last record; sequences wrap to 0 behind Integer.MAX_VALUE, as in Kafka. */
+  /** Returns the last record's sequence number. It wraps to 0 after {@code Integer.MAX_VALUE}. */
   public int lastSequence() {
     if (baseSequence == NO_SEQUENCE) {
       return NO_SEQUENCE;

@@ -1,47 +1,38 @@
 package io.millrace.protocol.batch;
 
-import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
+import io.millrace.common.MillraceException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Reads the records of a batch.
- *
- * <p>Owns: nothing; the records hold copies, the buffer is not changed. Threads: any.
- *
- * <p>Errors: {@link InvalidBatchException}; no record is returned of a batch that is not readable
- * to its end. Memory is bounded by the buffer and the decompression limit, whatever the batch
- * claims.
+ * Decodes batches from untrusted bytes. Records hold copies of the data, and the buffer is not
+ * modified. Thread-safe.
  */
 public final class BatchReader {
 
   private BatchReader() {}
 
   /**
-   * All records of one batch, which starts at the buffer's position and ends at its limit.
+   * Returns all records of the batch between the buffer's position and limit.
    *
-   * @param maxDecompressedBytes limit of the records after decompression
+   * @param maxDecompressedBytes the maximum size of the records after decompression
+   * @throws InvalidBatchException if any part of the batch is invalid
+   * @throws MillraceException if the batch's codec is unavailable; see {@link Codecs}
    */
   public static List<RecordView> records(ByteBuffer batch, int maxDecompressedBytes)
       throws InvalidBatchException {
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
-    checkMeaning(header);
-    ByteBuffer payload = BatchChecks.records(batch);
-    if (header.compression() != Compression.NONE) {
-      payload =
-          Codecs.decompress(
-              header.compression(), payload, maxDecompressedBytes, header.nextOffset());
-    }
-    return parse(header, payload);
+    return parse(
+        header, Codecs.decompress(header, BatchChecks.records(batch), maxDecompressedBytes));
   }
 
   /**
-   * Cuts a payload of whole batches into views of one batch each; checks nothing but the lengths.
-   * They end early where no whole batch stands.
+   * Splits a payload into one view per batch, using only the length fields. Stops at the first
+   * incomplete batch.
    */
   public static List<ByteBuffer> split(ByteBuffer payload) {
     List<ByteBuffer> batches = new ArrayList<>();
@@ -58,35 +49,21 @@ public final class BatchReader {
     return batches;
   }
 
-  private static void checkMeaning(BatchHeader header) throws InvalidBatchException {
-    if (header.isControl()) {
-      throw unreadable(header, "control batch where records are expected");
-    }
-    if (header.compression() == null) {
-      throw unreadable(header, "unknown codec " + (header.attributes() & BatchHeader.CODEC_MASK));
-    }
-    // Compaction may leave fewer records than offsets, never more.
-    if (header.recordCount() < 0 || header.recordCount() - 1 > header.lastOffsetDelta()) {
-      throw unreadable(
-          header,
-          header.recordCount() + " records, but last offset delta " + header.lastOffsetDelta());
-    }
-  }
-
   private static List<RecordView> parse(BatchHeader header, ByteBuffer payload)
       throws InvalidBatchException {
     int count = header.recordCount();
+    RecordParser in = new RecordParser(payload, header, ErrorCode.UNREADABLE_BATCH);
+    if (header.isControl()) {
+      throw in.error("control batch where records are expected");
+    }
+    // A compacted batch may have fewer records than offsets, but never more.
+    if (count < 0 || count - 1 > header.lastOffsetDelta()) {
+      throw in.error(count + " records, but last offset delta " + header.lastOffsetDelta());
+    }
     if (count > payload.remaining() / RecordParser.MIN_RECORD_BYTES) {
-      throw unreadable(
-          header, count + " records do not fit into " + payload.remaining() + " bytes");
+      throw in.error(count + " records do not fit into " + payload.remaining() + " bytes");
     }
     boolean appendTime = (header.attributes() & BatchHeader.LOG_APPEND_TIME_BIT) != 0;
-    RecordParser in =
-        new RecordParser(
-            payload,
-            ErrorCode.UNREADABLE_BATCH,
-            "batch at " + header.baseOffset(),
-            header.nextOffset());
     List<RecordView> records = new ArrayList<>(count);
     int previousDelta = -1;
     for (int i = 0; i < count; i++) {
@@ -96,14 +73,9 @@ public final class BatchReader {
       int delta = in.readVarint();
       if (delta <= previousDelta || delta > header.lastOffsetDelta()) {
         throw in.error(
-            "record "
-                + i
-                + " has offset delta "
-                + delta
-                + " behind "
-                + previousDelta
-                + ", last is "
-                + header.lastOffsetDelta());
+            String.format(
+                "record %s has offset delta %s, expected %s..%s",
+                i, delta, previousDelta + 1, header.lastOffsetDelta()));
       }
       byte[] key = in.readBytes(in.readVarint());
       byte[] value = in.readBytes(in.readVarint());
@@ -120,13 +92,5 @@ public final class BatchReader {
     }
     in.endBatch();
     return records;
-  }
-
-  private static InvalidBatchException unreadable(BatchHeader header, String text) {
-    return new InvalidBatchException(
-        ErrorCode.UNREADABLE_BATCH,
-        "batch at " + header.baseOffset() + ": " + text,
-        header.nextOffset(),
-        null);
   }
 }

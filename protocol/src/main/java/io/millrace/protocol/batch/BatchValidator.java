@@ -2,35 +2,33 @@ package io.millrace.protocol.batch;
 
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.nio.ByteBuffer;
 
 /**
- * What a leader checks before it accepts a batch from a client. The records are not looked into and
- * never decompressed; everything that the log, the offsets and the replicas rely on is in the
- * header. A control or transactional bit from a client would be a forged command.
+ * Validates a produced batch before the leader appends it, like Kafka's {@code LogValidator}. An
+ * acknowledged batch that consumers cannot decode would block the partition for all of them.
  *
- * <p>Base offset and term of the batch are not looked at: every replica overwrites them.
- *
- * <p>Threads: any; keeps no state.
+ * <p>Base offset and term are ignored, because every replica overwrites them. Thread-safe.
  */
 public final class BatchValidator {
 
-  /**
-   * So much larger than its topic's largest record a batch may be: a record of exactly that size
-   * needs a header and the lengths inside.
-   */
+  /** How far a batch may exceed its topic's maximum record size, to allow for framing. */
   public static final int OVERHEAD_BYTES = 128;
 
+  /** Above the largest batch that the producer builds, and below the consumer's default limit. */
+  public static final int MAX_DECOMPRESSED_BYTES = 20 << 20;
+
+  /** A control or transactional bit from a client would forge a broker command. */
   private static final int CLIENT_ATTRIBUTES = BatchHeader.CODEC_MASK;
 
   private BatchValidator() {}
 
   /**
-   * Bounds that depend on the receiver.
+   * Limits that depend on the broker.
    *
-   * @param maxTimestamp largest allowed record timestamp, milliseconds since the epoch
-   * @param maxRecords largest allowed record count: a batch is one answer to its producer, and its
-   *     count is believed for the offsets although compressed records are not counted
+   * @param maxTimestamp the latest allowed record timestamp, in epoch milliseconds
+   * @param maxRecords the maximum number of records in a batch
    */
   public record Limits(long maxTimestamp, int maxRecords) {
 
@@ -38,17 +36,17 @@ public final class BatchValidator {
 
     public static final int DEFAULT_MAX_RECORDS = 1_000_000;
 
-    /** Up to a day ahead of the receiver's clock. */
+    /** Allows timestamps up to one day ahead of the given time. */
     public static Limits at(long nowMillis) {
       return new Limits(nowMillis + DAY_MILLIS, DEFAULT_MAX_RECORDS);
     }
   }
 
   /**
-   * Returns the header of a batch that may be appended; the batch starts at the buffer's position
-   * and ends at its limit.
+   * Validates the size, header and checksum of the batch between the buffer's position and limit.
+   * See also {@link #validateRecords}.
    *
-   * @throws InvalidBatchException with the code for the client; nothing must be appended
+   * @throws InvalidBatchException with the error code for the producer
    */
   public static BatchHeader validate(ByteBuffer batch, int maxBytes, Limits limits)
       throws InvalidBatchException {
@@ -57,9 +55,9 @@ public final class BatchValidator {
           ErrorCode.RECORD_TOO_LARGE,
           "batch of "
               + batch.remaining()
-              + " bytes is over the limit of "
+              + " bytes exceeds the topic's limit of "
               + maxBytes
-              + " for this topic: send smaller batches, or raise its max record bytes");
+              + "; send smaller batches or raise the topic's max record bytes");
     }
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
@@ -70,16 +68,63 @@ public final class BatchValidator {
     return header;
   }
 
+  /**
+   * Checks that the records are well-formed and agree with the header's count, offsets and maximum
+   * timestamp. Allocates nothing per record. A compressed batch is first decompressed, which can
+   * take long and must not run on an event loop.
+   *
+   * @throws InvalidBatchException with the error code for the producer
+   * @throws MillraceException if the batch's codec is unavailable; see {@link Codecs}
+   */
+  public static void validateRecords(ByteBuffer batch) throws InvalidBatchException {
+    BatchHeader header = BatchChecks.header(batch);
+    try {
+      checkRecords(
+          header, Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES));
+    } catch (InvalidBatchException e) {
+      BatchChecks.crc(batch); // Corruption in transit has its own error code.
+      throw invalid(e.getMessage());
+    }
+  }
+
+  private static void checkRecords(BatchHeader header, ByteBuffer records)
+      throws InvalidBatchException {
+    RecordParser in = new RecordParser(records, header, ErrorCode.INVALID_BATCH);
+    long maxTimestamp = BatchHeader.NO_TIMESTAMP;
+    for (int i = 0; i < header.recordCount(); i++) {
+      in.beginRecord();
+      in.readByte();
+      long timestamp = header.baseTimestamp() + in.readVarlong();
+      if (timestamp < BatchHeader.NO_TIMESTAMP) {
+        throw in.error("record " + i + " has timestamp " + timestamp);
+      }
+      maxTimestamp = Math.max(maxTimestamp, timestamp);
+      int offsetDelta = in.readVarint();
+      if (offsetDelta != i) {
+        throw in.error("record " + i + " has offset delta " + offsetDelta);
+      }
+      in.skipBytes(true); // key
+      in.skipBytes(true); // value
+      in.skipHeaders();
+      in.endRecord();
+    }
+    in.endBatch();
+    if (maxTimestamp != header.maxTimestamp()) {
+      throw in.error("max timestamp is " + header.maxTimestamp() + ", expected " + maxTimestamp);
+    }
+  }
+
   private static void checkAttributes(BatchHeader header) throws InvalidBatchException {
     int attributes = header.attributes() & 0xFFFF;
     if ((attributes & ~CLIENT_ATTRIBUTES) != 0) {
       throw invalid(
           String.format(
-              "attributes 0x%04x hold bits that clients must not set; allowed: 0x%04x",
+              "attributes 0x%04x contain bits that clients must not set; allowed: 0x%04x",
               attributes, CLIENT_ATTRIBUTES));
     }
     if (header.compression() == null) {
-      throw invalid("codec " + attributes + " is not known; known: 0 to " + Compression.ZSTD.id());
+      throw invalid(
+          "codec " + attributes + " is unknown; supported: 0 to " + Compression.ZSTD.id());
     }
   }
 
@@ -120,12 +165,9 @@ public final class BatchValidator {
       throws InvalidBatchException {
     if (timestamp < BatchHeader.NO_TIMESTAMP || timestamp > limits.maxTimestamp()) {
       throw invalid(
-          name
-              + " "
-              + timestamp
-              + " must be -1 or in 0.."
-              + limits.maxTimestamp()
-              + " (milliseconds since the epoch): check the clock");
+          String.format(
+              "%s %s must be -1 or in 0..%s (epoch milliseconds); check the clock",
+              name, timestamp, limits.maxTimestamp()));
     }
   }
 
@@ -138,13 +180,9 @@ public final class BatchValidator {
         header.producerId() >= 0 && header.producerEpoch() >= 0 && header.baseSequence() >= 0;
     if (!none && !all) {
       throw invalid(
-          "producer id "
-              + header.producerId()
-              + ", epoch "
-              + header.producerEpoch()
-              + " and base sequence "
-              + header.baseSequence()
-              + " must all be -1 or all be 0 or more");
+          String.format(
+              "producer id %s, epoch %s and base sequence %s must be all -1 or all non-negative",
+              header.producerId(), header.producerEpoch(), header.baseSequence()));
     }
   }
 

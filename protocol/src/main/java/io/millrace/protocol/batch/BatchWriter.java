@@ -9,26 +9,19 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * Collects records into one batch.
+ * Builds one record batch. Records are encoded directly into a growing array, which becomes the
+ * batch without a copy unless it is compressed.
  *
- * <p>Owns: one array that holds header and records as they will be sent; it grows up to the limit.
- * Without compression {@link #build} fills in the header and returns that array, uncopied: it then
- * belongs to the caller. With compression the result is a new array, and the collecting one can be
- * taken back with {@link #takeBuffer} for the next writer.
- *
- * <p>Threads: one at a time; the owner synchronises.
- *
- * <p>Errors: IllegalArgumentException for a record that no batch can hold, IllegalStateException
- * for use after build.
+ * <p>Not thread-safe. Using a writer after {@link #build} throws {@link IllegalStateException}.
  */
 public final class BatchWriter {
 
-  /** A batch never holds more; see {@link BatchValidator.Limits#DEFAULT_MAX_RECORDS}. */
+  /** The maximum number of records that a broker accepts in one batch. */
   public static final int MAX_RECORDS = BatchValidator.Limits.DEFAULT_MAX_RECORDS;
 
   private static final int FIRST_CAPACITY = 4 << 10;
 
-  /** Arrays cannot be larger; some JVMs need a few words. */
+  /** Slightly below the JVM's array size limit. */
   private static final int LARGEST_ARRAY = Integer.MAX_VALUE - 64;
 
   private final Compression compression;
@@ -41,21 +34,24 @@ public final class BatchWriter {
   private boolean built;
 
   /**
-   * @param maxBytes limit of the batch before compression, header included; a single larger record
-   *     still makes a batch of its own
+   * Creates a writer.
+   *
+   * @param maxBytes the maximum uncompressed size, including the header; the first record may
+   *     exceed it
    */
   public BatchWriter(Compression compression, int maxBytes) {
     this(compression, maxBytes, new byte[Math.max(BatchHeader.SIZE, firstCapacity(maxBytes))]);
   }
 
-  /**
-   * @param buffer an array that nobody else uses any more, written over from its start
-   */
+  /** Creates a writer that overwrites a recycled array. */
   public BatchWriter(Compression compression, int maxBytes, byte[] buffer) {
     this.compression = Objects.requireNonNull(compression, "compression");
     if (maxBytes < BatchHeader.SIZE) {
       throw new IllegalArgumentException(
-          "batch limit of " + maxBytes + " bytes is below the header's " + BatchHeader.SIZE);
+          "batch limit of "
+              + maxBytes
+              + " bytes is less than the header size of "
+              + BatchHeader.SIZE);
     }
     this.maxBytes = maxBytes;
     this.buf = buffer.length < BatchHeader.SIZE ? new byte[firstCapacity(maxBytes)] : buffer;
@@ -65,27 +61,25 @@ public final class BatchWriter {
     return Math.max(BatchHeader.SIZE, Math.min(maxBytes, FIRST_CAPACITY));
   }
 
-  /**
-   * Largest size, header included, of a batch that holds only this record: what to compare with a
-   * record limit before appending.
-   */
+  /** Returns an upper bound on the size of a batch that contains only this record. */
   public static long singleRecordBatchBytes(byte[] key, byte[] value, List<Header> headers) {
     long body = bodyBytes(Varints.MAX_LONG_BYTES, Varints.size(0), key, value, headers);
     return BatchHeader.SIZE + Varints.size(body) + body;
   }
 
   /**
-   * Adds a record, or returns false and changes nothing when there is no room. A first record
-   * always fits. The arrays are copied.
+   * Copies a record into the batch. Returns false if the batch is full; the first record always
+   * fits.
    *
-   * @param timestamp milliseconds since the epoch, -1 = none
+   * @param timestamp epoch milliseconds, or -1 for none
+   * @throws IllegalArgumentException if the timestamp is less than -1 or the record exceeds 2 GiB
    */
   public boolean tryAppend(
       long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<Header> headers) {
     checkOpen();
     if (timestamp < BatchHeader.NO_TIMESTAMP) {
       throw new IllegalArgumentException(
-          "record timestamp " + timestamp + " must be -1 (none) or 0 or more milliseconds");
+          "record timestamp " + timestamp + " must be -1 (none) or non-negative");
     }
     long timestampDelta = recordCount == 0 ? 0 : timestamp - baseTimestamp;
     long body =
@@ -133,17 +127,17 @@ public final class BatchWriter {
     return recordCount;
   }
 
-  /** Size of the batch if it were built now without compression; with it, never more. */
+  /** Returns the uncompressed size, which is an upper bound on the final size. */
   public int estimatedBytes() {
     return end;
   }
 
-  /** Memory of the collecting array; 0 once it belongs to someone else. */
+  /** Returns the capacity of the internal array, or 0 once it has been handed over. */
   public int bufferBytes() {
     return buf == null ? 0 : buf.length;
   }
 
-  /** Largest so far, -1 without records. */
+  /** Returns the largest timestamp so far, or -1. */
   public long maxTimestamp() {
     return maxTimestamp;
   }
@@ -153,9 +147,9 @@ public final class BatchWriter {
   }
 
   /**
-   * Finishes the batch; once only. Records that do not get smaller are sent uncompressed.
+   * Completes the batch. It stays uncompressed if compression does not shrink it.
    *
-   * @return a heap buffer from position 0 to its limit, backed by an array from offset 0
+   * @return a heap buffer with position 0 and array offset 0
    */
   public ByteBuffer build(long producerId, short producerEpoch, int baseSequence) {
     checkOpen();
@@ -170,7 +164,7 @@ public final class BatchWriter {
           Codecs.compress(compression, buf, BatchHeader.SIZE, rawBytes, target, BatchHeader.SIZE);
       if (bytes >= 0) {
         int size = BatchHeader.SIZE + bytes;
-        // What waits for its receipt should not hold the room of the uncompressed records.
+        // Trim the array, because it is retained until the batch is acknowledged.
         byte[] batch = size < end - end / 8 ? Arrays.copyOf(target, size) : target;
         return finish(batch, size, compression, producerId, producerEpoch, baseSequence);
       }
@@ -180,7 +174,10 @@ public final class BatchWriter {
     return finish(batch, end, Compression.NONE, producerId, producerEpoch, baseSequence);
   }
 
-  /** After build: the collecting array, if it is not part of the result; else null. Once. */
+  /**
+   * Hands over the internal array for reuse after {@link #build}. Returns null if the batch uses
+   * it.
+   */
   public byte[] takeBuffer() {
     if (!built) {
       throw new IllegalStateException("the buffer is in use until the batch is built");
@@ -191,10 +188,8 @@ public final class BatchWriter {
   }
 
   /**
-   * Gives a built batch another place in a producer's sequence and a new checksum. Only while
-   * nothing that may still be reading the batch is on the way.
-   *
-   * @param batch from position to limit
+   * Rewrites the producer fields and checksum of a built batch in place. The batch must not be in
+   * flight.
    */
   public static void restamp(
       ByteBuffer batch, long producerId, short producerEpoch, int baseSequence) {
@@ -226,7 +221,7 @@ public final class BatchWriter {
 
   private void checkOpen() {
     if (built) {
-      throw new IllegalStateException("batch is built already");
+      throw new IllegalStateException("the batch is already built");
     }
   }
 
@@ -281,7 +276,7 @@ public final class BatchWriter {
     return isAscii(text) ? text.length() : text.getBytes(StandardCharsets.UTF_8).length;
   }
 
-  /** Header keys are nearly always ASCII: those need no array in between. */
+  /** Most header keys are ASCII and can be written without a temporary array. */
   private static boolean isAscii(String text) {
     for (int i = 0; i < text.length(); i++) {
       if (text.charAt(i) >= 0x80) {

@@ -3,7 +3,7 @@ package io.millrace.protocol.batch;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 
-/** An array that grows with what is written into it, up to a limit. */
+/** A byte array that grows on demand, up to a limit. */
 final class BoundedBytes {
 
   private static final int FIRST_BYTES = 64 << 10;
@@ -18,13 +18,13 @@ final class BoundedBytes {
     this.bytes = new byte[Math.min(maxBytes, firstCapacity)];
   }
 
-  /** For the output of a decompression whose size is not known. */
+  /** Creates a buffer for decompressed output of unknown size. */
   static BoundedBytes forOutputOf(int compressedBytes, int maxBytes) {
     long guess = Math.max(FIRST_BYTES, (long) compressedBytes * USUAL_RATIO);
     return new BoundedBytes((int) Math.min(maxBytes, guess), maxBytes);
   }
 
-  /** Returns whether there is room for {@code more} bytes, which takes memory if it must. */
+  /** Grows the array to fit {@code more} bytes. Returns false if that would exceed the limit. */
   boolean ensureRemaining(int more) {
     if (more > maxBytes - size) {
       return false;
@@ -48,7 +48,7 @@ final class BoundedBytes {
     return bytes.length - size;
   }
 
-  /** Counts bytes that were written at {@link #size}. */
+  /** Accounts for bytes that the caller wrote at {@link #size}. */
   void advance(int written) {
     size += written;
   }

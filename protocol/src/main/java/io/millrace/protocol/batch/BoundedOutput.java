@@ -2,7 +2,7 @@ package io.millrace.protocol.batch;
 
 import java.io.OutputStream;
 
-/** Writes into a part of an array; what does not fit is dropped and remembered as overflow. */
+/** Writes to a range of an array. Excess bytes are dropped and set {@link #overflowed}. */
 final class BoundedOutput extends OutputStream {
 
   private final byte[] target;

@@ -1,182 +1,142 @@
 package io.millrace.protocol.batch;
 
-import com.github.luben.zstd.Zstd;
-import com.github.luben.zstd.ZstdException;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
-import java.io.ByteArrayInputStream;
+import io.millrace.common.MillraceException;
 import java.io.IOException;
-import java.io.InputStream;
-import java.io.OutputStream;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
-import java.util.zip.GZIPOutputStream;
-import net.jpountz.lz4.LZ4FrameInputStream;
-import net.jpountz.lz4.LZ4FrameOutputStream;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * The codecs as Kafka's v2 batches use them: gzip (RFC 1952), snappy in the framing of snappy-java,
- * the LZ4 frame format with independent blocks, zstd (RFC 8878).
+ * Compresses and decompresses records. Decompression uses memory proportional to the caller's
+ * limit, whatever the input claims. Thread-safe.
  *
- * <p>Threads: any. Memory: compression is bounded by the size of its input; decompression by the
- * limit of the caller plus one block of the codec (4 MiB at most), whatever the input claims.
+ * <p>The snappy, lz4 and zstd libraries are optional and load on first use. If one is unavailable,
+ * every method throws a {@link MillraceException} with {@link ErrorCode#UNSUPPORTED_COMPRESSION}.
  */
-final class Codecs {
+public final class Codecs {
 
-  private static final int STREAM_BUFFER_BYTES = 8 << 10;
+  /** Keeps a load failure, because the JVM reports its real cause only the first time. */
+  private record Loaded(Codec codec, LinkageError failure) {}
+
+  private static final Map<Compression, Loaded> LOADED = new ConcurrentHashMap<>();
 
   private Codecs() {}
 
+  /** Loads a codec's library now, so that a missing one is reported before it is needed. */
+  public static void requireAvailable(Compression compression) {
+    if (compression != Compression.NONE) {
+      codec(compression);
+    }
+  }
+
+  private static Codec codec(Compression compression) {
+    Loaded loaded = LOADED.computeIfAbsent(compression, Codecs::load);
+    if (loaded.failure != null) {
+      Throwable cause = Objects.requireNonNullElse(loaded.failure.getCause(), loaded.failure);
+      String remedy =
+          cause instanceof ClassNotFoundException
+              ? "Add the dependency " + artifact(compression)
+              : "Its native library is unpacked to java.io.tmpdir; set -Djava.io.tmpdir to a writable"
+                  + " directory that is not mounted noexec";
+      throw new MillraceException(
+          ErrorCode.UNSUPPORTED_COMPRESSION,
+          String.format(
+              "Cannot load the %s codec (%s). %s",
+              compression, cause.toString().replace('\n', ' '), remedy),
+          loaded.failure);
+    }
+    return loaded.codec;
+  }
+
+  private static Loaded load(Compression compression) {
+    try {
+      Codec codec =
+          switch (compression) {
+            case GZIP -> new GzipCodec();
+            case SNAPPY -> new SnappyCodec();
+            case LZ4 -> new Lz4Codec();
+            case ZSTD -> new ZstdCodec();
+            case NONE -> throw new IllegalArgumentException("NONE has no codec");
+          };
+      compress(codec, new byte[1], 0, 1, new byte[1], 0); // Forces the library to load.
+      return new Loaded(codec, null);
+    } catch (LinkageError e) {
+      return new Loaded(null, e);
+    }
+  }
+
+  private static String artifact(Compression compression) {
+    return switch (compression) {
+      case SNAPPY -> "org.xerial.snappy:snappy-java";
+      case LZ4 -> "at.yawk.lz4:lz4-java";
+      case ZSTD -> "com.github.luben:zstd-jni";
+      case NONE, GZIP -> "java.base";
+    };
+  }
+
   /**
-   * Compresses into {@code target} from {@code offset} and returns the number of bytes, or -1 when
-   * the result would not be smaller than the source. The target has at least the room of the source
-   * behind the offset.
+   * Compresses into {@code target}, which has at least {@code length} bytes after {@code offset}.
+   *
+   * @return the compressed size, or -1 if it is not smaller than the input
    */
   static int compress(
-      Compression codec, byte[] source, int from, int length, byte[] target, int offset) {
+      Compression compression, byte[] source, int from, int length, byte[] target, int offset) {
+    return compress(codec(compression), source, from, length, target, offset);
+  }
+
+  private static int compress(
+      Codec codec, byte[] source, int from, int length, byte[] target, int offset) {
     BoundedOutput out = new BoundedOutput(target, offset, offset + length - 1);
     try {
-      switch (codec) {
-        case GZIP -> {
-          try (OutputStream gzip = new GZIPOutputStream(out, STREAM_BUFFER_BYTES)) {
-            gzip.write(source, from, length);
-          }
-        }
-        case LZ4 -> {
-          try (OutputStream lz4 =
-              new LZ4FrameOutputStream(out, LZ4FrameOutputStream.BLOCKSIZE.SIZE_64KB)) {
-            lz4.write(source, from, length);
-          }
-        }
-        case SNAPPY -> SnappyFraming.compress(source, from, length, out);
-        case ZSTD -> {
-          return zstd(source, from, length, target, offset);
-        }
-        case NONE -> throw new IllegalArgumentException("nothing to do for codec none");
-      }
+      codec.compress(source, from, length, out);
     } catch (IOException e) {
-      throw new IllegalStateException("compression with " + codec + " failed", e);
+      throw new UncheckedIOException("Compression failed", e);
     }
     return out.overflowed() ? -1 : out.position() - offset;
   }
 
-  private static int zstd(byte[] source, int from, int length, byte[] target, int offset) {
-    try {
-      return (int)
-          Zstd.compressByteArray(
-              target, offset, length - 1, source, from, length, Zstd.defaultCompressionLevel());
-    } catch (ZstdException e) {
-      if (e.getErrorCode() == Zstd.errDstSizeTooSmall()) {
-        return -1;
-      }
-      throw e;
-    }
-  }
-
   /**
-   * Decompresses from position to limit of {@code source}.
+   * Returns the uncompressed records of a batch, which is {@code records} itself if it has no
+   * codec.
    *
-   * @param nextOffset of the batch, for the exception
-   * @throws InvalidBatchException UNREADABLE_BATCH
+   * @throws InvalidBatchException if the data is invalid or expands to more than {@code maxBytes}
    */
-  static ByteBuffer decompress(Compression codec, ByteBuffer source, int maxBytes, long nextOffset)
+  public static ByteBuffer decompress(BatchHeader header, ByteBuffer records, int maxBytes)
       throws InvalidBatchException {
-    byte[] bytes;
-    int from;
-    int length = source.remaining();
-    if (source.hasArray()) {
-      bytes = source.array();
-      from = source.arrayOffset() + source.position();
-    } else {
-      bytes = new byte[length];
-      from = 0;
-      source.duplicate().get(bytes);
+    Compression compression = header.compression();
+    if (compression == Compression.NONE) {
+      return records;
     }
+    if (compression == null) {
+      throw unreadable(
+          header, "unknown codec " + (header.attributes() & BatchHeader.CODEC_MASK), null);
+    }
+    Codec codec = codec(compression);
+    int length = records.remaining();
+    ByteBuffer heap =
+        records.hasArray() ? records : ByteBuffer.allocate(length).put(records.duplicate()).flip();
+    ByteBuffer result;
     try {
-      ByteBuffer result =
-          switch (codec) {
-            case GZIP -> GzipFormat.decompress(bytes, from, length, maxBytes);
-            case LZ4 -> unlz4(bytes, from, length, maxBytes);
-            case SNAPPY -> SnappyFraming.decompress(bytes, from, length, maxBytes);
-            case ZSTD -> unzstd(bytes, from, length, maxBytes);
-            case NONE -> throw new IllegalArgumentException("nothing to do for codec none");
-          };
-      if (result == null) {
-        throw new InvalidBatchException(
-            ErrorCode.UNREADABLE_BATCH,
-            "records of "
-                + length
-                + " bytes ("
-                + codec
-                + ") are over the limit of "
-                + maxBytes
-                + " bytes after decompression",
-            nextOffset,
-            null);
-      }
-      return result;
+      result =
+          codec.decompress(heap.array(), heap.arrayOffset() + heap.position(), length, maxBytes);
     } catch (IOException | RuntimeException e) {
-      throw new InvalidBatchException(
-          ErrorCode.UNREADABLE_BATCH,
-          "records of " + length + " bytes do not decompress with " + codec + ": " + e.getMessage(),
-          nextOffset,
-          e);
+      throw unreadable(header, "invalid " + compression + " data: " + e.getMessage(), e);
     }
+    if (result == null) {
+      throw unreadable(
+          header,
+          "the records exceed the limit of " + maxBytes + " bytes after decompression",
+          null);
+    }
+    return result;
   }
 
-  /** Null when the result is over {@code maxBytes}. */
-  private static ByteBuffer unlz4(byte[] bytes, int from, int length, int maxBytes)
-      throws IOException {
-    // One frame, as Kafka reads it: each further one could claim two new block buffers.
-    try (InputStream lz4 =
-        new LZ4FrameInputStream(new ByteArrayInputStream(bytes, from, length), true)) {
-      BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);
-      while (true) {
-        if (out.remaining() == 0) {
-          int next = lz4.read();
-          if (next < 0) {
-            return out.toBuffer();
-          }
-          if (!out.ensureRemaining(1)) {
-            return null;
-          }
-          out.array()[out.size()] = (byte) next;
-          out.advance(1);
-        }
-        int read = lz4.read(out.array(), out.size(), out.remaining());
-        if (read < 0) {
-          return out.toBuffer();
-        }
-        out.advance(read);
-      }
-    }
-  }
-
-  /** Null when the result is over {@code maxBytes}. */
-  private static ByteBuffer unzstd(byte[] bytes, int from, int length, int maxBytes)
-      throws IOException {
-    long stated = Zstd.getFrameContentSize(bytes, from, length);
-    if (stated > maxBytes) {
-      return null;
-    }
-    BoundedBytes out =
-        stated > 0
-            ? new BoundedBytes((int) stated, maxBytes)
-            : BoundedBytes.forOutputOf(length, maxBytes);
-    // In one call, so that the output is the window: a frame cannot make us take a window buffer.
-    while (true) {
-      try {
-        int size =
-            (int) Zstd.decompressByteArray(out.array(), 0, out.remaining(), bytes, from, length);
-        out.advance(size);
-        return out.toBuffer();
-      } catch (ZstdException e) {
-        if (e.getErrorCode() != Zstd.errDstSizeTooSmall()) {
-          throw new IOException(e.getMessage(), e);
-        }
-        if (!out.ensureRemaining(out.remaining() + 1)) {
-          return null;
-        }
-      }
-    }
+  private static InvalidBatchException unreadable(
+      BatchHeader header, String text, Exception cause) {
+    return new InvalidBatchException(ErrorCode.UNREADABLE_BATCH, text, header.nextOffset(), cause);
   }
 }

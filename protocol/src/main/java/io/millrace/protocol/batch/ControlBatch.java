@@ -2,6 +2,8 @@ package io.millrace.protocol.batch;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
+import com.google.protobuf.Int64Value;
+import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import io.millrace.common.ErrorCode;
 import java.io.IOException;
@@ -27,16 +29,19 @@ import java.nio.ByteBuffer;
  *    varint  headers          0
  * </pre>
  *
- * <p>They are never sent to a client: other readers of the format parse by remaining bytes, not by
- * count, and would take the body for a record.
+ * <p>Control batches are never sent to clients. Other readers of the format ignore the record count
+ * and would parse the body as a record.
  */
 public final class ControlBatch {
 
   public static final short KEY_VERSION = 0;
 
+  /** The result of {@link #typeOf} for a batch without a control key. */
+  public static final int NO_TYPE = -1;
+
   private static final int KEY_BYTES = 4;
 
-  /** attributes, two deltas, key length, key. */
+  /** The size of the attributes, both deltas, the key length and the key. */
   private static final int FIXED_BYTES = 1 + 1 + 1 + 1 + KEY_BYTES;
 
   private ControlBatch() {}
@@ -67,14 +72,36 @@ public final class ControlBatch {
     return finish(batch);
   }
 
-  public static boolean isControl(BatchHeader header) {
-    return header.isControl();
+  /** Returns the type code from the first bytes of a batch, without verifying its checksum. */
+  public static int typeOf(ByteBuffer batch) {
+    if (!BatchHeader.isControl(batch, batch.position())) {
+      return NO_TYPE;
+    }
+    int at = batch.position() + BatchHeader.SIZE;
+    while (at < batch.limit() && batch.get(at) < 0) {
+      at++; // Skip to the last byte of the length varint.
+    }
+    int keyEnd = at + 1 + FIXED_BYTES;
+    boolean hasKey = keyEnd <= batch.limit() && batch.get(keyEnd - KEY_BYTES - 1) == KEY_BYTES << 1;
+    return hasKey ? batch.getShort(keyEnd - Short.BYTES) : NO_TYPE;
+  }
+
+  /** Returns the epoch milliseconds of a TIME batch (protobuf field 1), or -1 for other batches. */
+  public static long logTimeOf(ByteBuffer batch) {
+    if (typeOf(batch) != ControlType.TIME.code()) {
+      return -1;
+    }
+    try {
+      return Int64Value.parseFrom(decode(batch).value()).getValue();
+    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
+      return -1; // The checksum verification or the state machine reports the invalid batch.
+    }
   }
 
   /**
-   * The command of a whole batch, which starts at the buffer's position and ends at its limit.
+   * Decodes the control batch between the buffer's position and limit.
    *
-   * @throws InvalidBatchException CORRUPT_BATCH or INVALID_BATCH
+   * @throws InvalidBatchException if it is corrupt or not a control batch
    */
   public static ControlRecord decode(ByteBuffer batch) throws InvalidBatchException {
     BatchHeader header = BatchChecks.header(batch);
@@ -82,21 +109,10 @@ public final class ControlBatch {
     if (header.attributes() != BatchHeader.CONTROL_BIT
         || header.recordCount() != 0
         || header.lastOffsetDelta() != -1) {
-      throw new InvalidBatchException(
-          ErrorCode.INVALID_BATCH,
-          "no control batch: attributes 0x"
-              + Integer.toHexString(header.attributes() & 0xFFFF)
-              + ", "
-              + header.recordCount()
-              + " records, last offset delta "
-              + header.lastOffsetDelta());
+      throw new InvalidBatchException(ErrorCode.INVALID_BATCH, "not a control batch: " + header);
     }
     RecordParser body =
-        new RecordParser(
-            BatchChecks.records(batch),
-            ErrorCode.INVALID_BATCH,
-            "control batch",
-            header.nextOffset());
+        new RecordParser(BatchChecks.records(batch), header, ErrorCode.INVALID_BATCH);
     body.beginRecord();
     byte attributes = body.readByte();
     long deltas = body.readVarlong() | body.readVarint();
@@ -115,7 +131,7 @@ public final class ControlBatch {
     return new ControlRecord(version, type, value);
   }
 
-  /** A batch with everything but value, header count and checksum; positioned at the value. */
+  /** Returns a batch that lacks only value and checksum, positioned at the value. */
   private static ByteBuffer allocate(short type, int valueBytes) {
     int bodyBytes = FIXED_BYTES + Varints.size(valueBytes) + valueBytes + 1;
     int size = BatchHeader.SIZE + Varints.size(bodyBytes) + bodyBytes;

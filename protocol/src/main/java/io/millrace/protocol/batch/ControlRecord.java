@@ -3,15 +3,15 @@ package io.millrace.protocol.batch;
 import com.google.protobuf.ByteString;
 
 /**
- * Content of a control batch.
+ * The content of a control batch.
  *
- * @param version of the key; this version writes 0
- * @param code the type's number, known or not
- * @param value the payload, a protobuf message of the type
+ * @param version the key version, currently 0
+ * @param code the numeric type, which may be unknown to this release
+ * @param value the payload, usually a protobuf message
  */
 public record ControlRecord(short version, short code, ByteString value) {
 
-  /** Null when this version does not know the code. */
+  /** Returns null if the code is unknown. */
   public ControlType type() {
     return ControlType.of(code);
   }

@@ -1,18 +1,18 @@
 package io.millrace.protocol.batch;
 
 /**
- * Types of control batches. Codes are written to disk and never reused; 1020 to 1039 are reserved
- * for leases, 1040 to 1059 for transactions. A replica that meets a type it does not know stops:
- * skipping it would let replicas diverge.
+ * The types of control batches. Codes are stored on disk and never reused; 1020 to 1039 are
+ * reserved for leases and 1040 to 1059 for transactions. A replica stops at an unknown type,
+ * because skipping it would let replicas diverge.
  */
 public enum ControlType {
   /** Configuration of the Raft group. */
   CONF(1000),
-  /** Identity of a segment file; in files only, not a Raft entry. */
+  /** The first batch of a segment file. Not a Raft entry. */
   SEGMENT_HEADER(1001),
-  /** Summary of a finished segment file; in files only, not a Raft entry. */
+  /** The last batch of a closed segment file. Not a Raft entry. */
   SEGMENT_FOOTER(1002),
-  /** Log time in milliseconds, never decreasing. */
+  /** Advances log time, the replicated clock that drives retention and expiry. */
   TIME(1003),
   LOG_START(1004),
   CLEAN_POINT(1005),
@@ -37,7 +37,7 @@ public enum ControlType {
     return code;
   }
 
-  /** Null when this version does not know the code. */
+  /** Returns null if the code is unknown. */
   public static ControlType of(int code) {
     int index = code - FIRST_CODE;
     return index >= 0 && index < BY_CODE.length ? BY_CODE[index] : null;

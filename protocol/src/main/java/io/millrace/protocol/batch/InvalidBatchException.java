@@ -2,18 +2,12 @@ package io.millrace.protocol.batch;
 
 import io.millrace.common.ErrorCode;
 
-/**
- * A batch that is refused or cannot be read.
- *
- * <p>Errors: CORRUPT_BATCH (checksum), UNSUPPORTED_MAGIC, INVALID_BATCH (a rule of the header),
- * RECORD_TOO_LARGE (limit of the receiver), UNREADABLE_BATCH (checksum good, but the records inside
- * do not decode, or not within the limit). None gets better by trying again.
- */
+/** A batch is corrupt, malformed or too large. {@link #code} tells which. */
 public final class InvalidBatchException extends Exception {
 
   private static final long serialVersionUID = 1L;
 
-  /** {@link #nextOffset()} when the header cannot be believed. */
+  /** The value of {@link #nextOffset()} when the header cannot be trusted. */
   public static final long UNKNOWN_OFFSET = -1;
 
   private final ErrorCode code;
@@ -33,7 +27,7 @@ public final class InvalidBatchException extends Exception {
     return code;
   }
 
-  /** Where a reader goes on that skips this batch; known when the checksum was good. */
+  /** Returns the offset at which a reader can continue after skipping this batch. */
   public long nextOffset() {
     return nextOffset;
   }

@@ -9,7 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Cursor over uncompressed record bodies in which no length is believed.
+ * Reads the fields of uncompressed records, checking every length against the remaining bytes.
  *
  * <pre>
  *  varint   length            bytes after this field
@@ -24,30 +24,28 @@ import java.util.List;
  *    varint  keyLength, bytes key (UTF-8), varint valueLength (-1 = null), bytes value
  * </pre>
  */
-final class RecordParser {
+public final class RecordParser {
 
-  /** Smallest record body with its length: no key, no value, no header. */
+  /** The size of a record without key, value and headers. */
   static final int MIN_RECORD_BYTES = 7;
 
   private static final int MIN_HEADER_BYTES = 2;
 
   private final ByteBuffer in;
   private final ErrorCode code;
-  private final long nextOffset;
-  private final String what;
+  private final BatchHeader header;
   private final int batchEnd;
   private int recordEnd;
 
   /**
-   * Reads from the position of {@code in}, which it moves, to its limit.
+   * Reads from the position of {@code in} to its limit, and advances the position.
    *
-   * @param code of the errors; {@code what} and {@code nextOffset} are for them too
+   * @param code the error code for malformed records
    */
-  RecordParser(ByteBuffer in, ErrorCode code, String what, long nextOffset) {
+  public RecordParser(ByteBuffer in, BatchHeader header, ErrorCode code) {
     this.in = in;
     this.code = code;
-    this.nextOffset = nextOffset;
-    this.what = what;
+    this.header = header;
     this.batchEnd = in.limit();
     this.recordEnd = batchEnd;
   }
@@ -56,8 +54,7 @@ final class RecordParser {
     recordEnd = batchEnd;
     int length = readVarint();
     if (length < 0 || length > batchEnd - in.position()) {
-      throw error(
-          "record length " + length + " is not in 0.." + (batchEnd - in.position()) + " (rest)");
+      throw error("record length " + length + " is not in 0.." + (batchEnd - in.position()));
     }
     recordEnd = in.position() + length;
   }
@@ -70,29 +67,29 @@ final class RecordParser {
 
   void endBatch() throws InvalidBatchException {
     if (in.position() != batchEnd) {
-      throw error((batchEnd - in.position()) + " bytes left over behind the last record");
+      throw error((batchEnd - in.position()) + " bytes left over after the last record");
     }
   }
 
-  byte readByte() throws InvalidBatchException {
+  public byte readByte() throws InvalidBatchException {
     need(1);
     return in.get();
   }
 
-  short readShort() throws InvalidBatchException {
+  public short readShort() throws InvalidBatchException {
     need(2);
     return in.getShort();
   }
 
-  int readVarint() throws InvalidBatchException {
+  public int readVarint() throws InvalidBatchException {
     long value = readVarlong();
     if (value != (int) value) {
-      throw error("number " + value + " does not fit into 32 bits");
+      throw error("varint " + value + " does not fit into 32 bits");
     }
     return (int) value;
   }
 
-  long readVarlong() throws InvalidBatchException {
+  public long readVarlong() throws InvalidBatchException {
     long raw = 0;
     for (int shift = 0; shift < 7 * Varints.MAX_LONG_BYTES; shift += 7) {
       byte b = readByte();
@@ -101,11 +98,11 @@ final class RecordParser {
         return (raw >>> 1) ^ -(raw & 1);
       }
     }
-    throw error("number of more than " + Varints.MAX_LONG_BYTES + " bytes");
+    throw error("varint of more than " + Varints.MAX_LONG_BYTES + " bytes");
   }
 
-  /** Null for length -1. */
-  byte[] readBytes(int length) throws InvalidBatchException {
+  /** Returns null for length -1. */
+  public byte[] readBytes(int length) throws InvalidBatchException {
     if (length == -1) {
       return null;
     }
@@ -121,12 +118,9 @@ final class RecordParser {
   }
 
   List<Header> readHeaders() throws InvalidBatchException {
-    int count = readVarint();
+    int count = readHeaderCount();
     if (count == 0) {
       return List.of();
-    }
-    if (count < 0 || count > (recordEnd - in.position()) / MIN_HEADER_BYTES) {
-      throw error("header count " + count + " does not fit into the record");
     }
     List<Header> headers = new ArrayList<>(count);
     for (int i = 0; i < count; i++) {
@@ -139,8 +133,31 @@ final class RecordParser {
     return List.copyOf(headers);
   }
 
+  void skipBytes(boolean nullable) throws InvalidBatchException {
+    int length = readVarint();
+    if (length != -1 || !nullable) {
+      need(length);
+      in.position(in.position() + length);
+    }
+  }
+
+  void skipHeaders() throws InvalidBatchException {
+    for (int count = readHeaderCount(); count > 0; count--) {
+      skipBytes(false);
+      skipBytes(true);
+    }
+  }
+
+  private int readHeaderCount() throws InvalidBatchException {
+    int count = readVarint();
+    if (count < 0 || count > (recordEnd - in.position()) / MIN_HEADER_BYTES) {
+      throw error("header count " + count + " does not fit into the record");
+    }
+    return count;
+  }
+
   InvalidBatchException error(String text) {
-    return new InvalidBatchException(code, what + ": " + text, nextOffset, null);
+    return new InvalidBatchException(code, "malformed batch: " + text, header.nextOffset(), null);
   }
 
   private void need(int bytes) throws InvalidBatchException {

@@ -5,9 +5,9 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * One record read from a batch. Key and value may be null; the arrays belong to the receiver.
+ * A decoded record. Key and value may be null, and the caller owns the arrays.
  *
- * @param timestamp milliseconds since the epoch, -1 = none
+ * @param timestamp epoch milliseconds, or -1 for none
  */
 public record RecordView(
     long offset, long timestamp, byte[] key, byte[] value, List<Header> headers) {

@@ -17,7 +17,7 @@ final class Varints {
     return (70 - Long.numberOfLeadingZeros(zigzag | 1)) / 7;
   }
 
-  /** Returns the position behind the written bytes. */
+  /** Returns the position after the written bytes. */
   static int write(byte[] target, int position, int value) {
     int rest = (value << 1) ^ (value >> 31);
     int at = position;

@@ -61,11 +61,11 @@ class BatchValidatorTest {
         forged("magic 3", b -> b.put(16, (byte) 3), ErrorCode.UNSUPPORTED_MAGIC, "supported: 2"),
         attributes("timestamp type", 0x08, "attributes 0x0008"),
         attributes("transactional bit", 0x10, "attributes 0x0010"),
-        attributes("control bit", 0x20, "attributes 0x0020 hold bits that clients must not set"),
+        attributes("control bit", 0x20, "attributes 0x0020 contain bits that clients must not set"),
         attributes("delete horizon", 0x40, "attributes 0x0040"),
         attributes("unused bit 7", 0x80, "attributes 0x0080"),
         attributes("unused bit 15", 0x8000, "attributes 0x8000"),
-        attributes("codec 5", 5, "codec 5 is not known; known: 0 to 4"),
+        attributes("codec 5", 5, "codec 5 is unknown; supported: 0 to 4"),
         attributes("codec 7", 7, "codec 7"),
         count("no record", 0, -1, "record count 0 is not in 1..1000000"),
         count("negative count", -1, -2, "record count -1"),
@@ -82,7 +82,7 @@ class BatchValidatorTest {
         timestamps("lowest max", -1, Long.MIN_VALUE, "max timestamp -9223372036854775808"),
         timestamps("a day and 1 ms ahead", 0, NOW + Limits.DAY_MILLIS + 1, "check the clock"),
         timestamps("max below base", 10, 9, "max timestamp 9 is below base timestamp 10"),
-        producer("id without epoch", 7, -1, 0, "must all be -1 or all be 0 or more"),
+        producer("id without epoch", 7, -1, 0, "must be all -1 or all non-negative"),
         producer("id without sequence", 7, 0, -1, "base sequence -1"),
         producer("sequence without id", -1, -1, 3, "producer id -1"),
         producer("epoch without id", -1, 0, -1, "epoch 0"),
@@ -136,7 +136,7 @@ class BatchValidatorTest {
         BatchHeader.BATCH_LENGTH_OFFSET, more > 1000 || more < -1000 ? more : length + more);
     InvalidBatchException e = refused(batch, MAX_BYTES);
     assertThat(e.code()).isEqualTo(ErrorCode.INVALID_BATCH);
-    assertThat(e).hasMessageContaining("but " + batch.remaining() + " are there");
+    assertThat(e).hasMessageContaining("but " + batch.remaining() + " are present");
   }
 
   @Test
@@ -157,8 +157,8 @@ class BatchValidatorTest {
     assertThat(e.code()).isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(e)
         .hasMessage(
-            "batch of %d bytes is over the limit of %d for this topic: send smaller batches, or raise"
-                + " its max record bytes",
+            "batch of %d bytes exceeds the topic's limit of %d; send smaller batches or raise"
+                + " the topic's max record bytes",
             batch.remaining(), batch.remaining() - 1);
   }
 

@@ -45,7 +45,7 @@ class ControlBatchTest {
     ByteBuffer batch = ControlBatch.encode(type, value);
     BatchHeader.patch(batch, 500, 9);
     BatchHeader header = BatchHeader.read(batch, 0);
-    assertThat(ControlBatch.isControl(header)).isTrue();
+    assertThat(header.isControl()).isTrue();
     assertThat(BatchHeader.isControl(batch, 0)).isTrue();
     assertThat(header.lastOffset()).isEqualTo(499);
     assertThat(header.nextOffset()).isEqualTo(500);
@@ -84,7 +84,7 @@ class ControlBatchTest {
   @Test
   void recordBatchIsNoControlBatch() {
     ByteBuffer batch = TestBatches.build(Compression.NONE, TestBatches.sample());
-    assertThat(ControlBatch.isControl(BatchHeader.read(batch, 0))).isFalse();
+    assertThat(BatchHeader.isControl(batch, 0)).isFalse();
     assertThat(refused(batch)).hasMessageContaining("no control batch: attributes 0x0, 3 records");
   }
 

@@ -34,6 +34,6 @@ class VarintsProperties {
   }
 
   private static RecordParser parser(byte[] bytes, int end) {
-    return new RecordParser(ByteBuffer.wrap(bytes, 0, end), ErrorCode.INVALID_BATCH, "test", 0);
+    return new RecordParser(ByteBuffer.wrap(bytes, 0, end), null, ErrorCode.INVALID_BATCH);
   }
 }

@@ -5,6 +5,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
@@ -96,7 +97,7 @@ public final class BrokerCommand {
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
       List<Integer> voters =
           join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
-      DataDirectory.format(
+      BrokerStorage.format(
           disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
 
       var fields = new LinkedHashMap<String, Object>();

@@ -5,6 +5,7 @@ import io.millrace.broker.datadir.DirectoryLock;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.MillraceClient;
 import io.millrace.tools.cli.ClusterFile;
@@ -249,7 +250,7 @@ public final class LocalCluster {
       Files.createDirectories(data.getParent());
       if (!DataDirectory.isFormatted(disk, data)) {
         List<Integer> voters = member.joins() ? List.of() : file.initialVoters();
-        DataDirectory.format(disk, data, file.clusterId(), id, voters);
+        BrokerStorage.format(disk, data, file.clusterId(), id, voters);
       }
       save(file.with(new Member(id, member.host(), member.port(), true, member.joins())));
     } else if (Files.isDirectory(data)) {

@@ -2,9 +2,9 @@ package io.millrace.tools.log;
 
 import picocli.CommandLine.Command;
 
-/** {@code millrace log ...}: the files of a broker, read and never changed. */
+/** {@code millrace log}. */
 @Command(
     name = "log",
-    description = "Look into the files of a broker; they are only read, also while it runs.",
+    description = "Inspect a broker's files without modifying them.",
     subcommands = {DumpCommand.class, VerifyCommand.class})
 public final class LogCommand {}

@@ -1,5 +1,6 @@
 package io.millrace.tools.log;
 
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
@@ -18,32 +19,25 @@ import java.util.List;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * What is to be read: a path, or a partition of the running cluster of --home, whose directory is
- * looked up.
- */
+/** The argument of the log commands: a path, or a partition of the running local cluster. */
 final class LogLocation {
-  private static final Duration REQUEST_LIMIT = Duration.ofSeconds(5);
+  private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
   @Parameters(
       paramLabel = "PATH",
       description = {
-        "A segment (*.log), votes file, or directory; or TOPIC/P, as orders/0, for that partition of",
-        "the running cluster of --home"
+        "A segment (*.log), hard state file (votes.a), replica directory or data directory.",
+        "TOPIC/P, such as orders/0, selects a partition of the running local cluster."
       })
   private String text;
 
   @Option(
       names = "--broker",
       paramLabel = "N",
-      description = "With TOPIC/P: whose replica. Default: the leader's")
+      description = "With TOPIC/P, the broker whose replica to read. Default: the leader.")
   private Integer broker;
 
-  /**
-   * The path that is meant; it need not be there.
-   *
-   * @throws CommandException when there is no such partition or replica
-   */
+  /** Returns the selected path, which may not exist. */
   Path resolve(CommandContext context) throws IOException, InterruptedException {
     if (text.isBlank()) {
       throw new UsageException("PATH is empty; name a file, a directory, or TOPIC/P");
@@ -52,12 +46,7 @@ final class LogLocation {
     var partition = PartitionName.find(text);
     if (Files.exists(path) || partition.isEmpty() || !context.home().hasCluster()) {
       if (broker != null) {
-        throw new UsageException(
-            "--broker "
-                + broker
-                + " is for a partition of the cluster of --home, as orders/0, and "
-                + text
-                + (Files.exists(path) ? " is a path" : " is none"));
+        throw new UsageException("--broker requires TOPIC/P of a local cluster, but got " + text);
       }
       return path;
     }
@@ -69,29 +58,21 @@ final class LogLocation {
     LocalCluster cluster = LocalCluster.open(home);
 
     TopicDescription topic;
-    try (MillraceClient client = cluster.connect(REQUEST_LIMIT)) {
-      topic = Topics.existing(client.admin(), wanted.topic(), REQUEST_LIMIT);
+    try (MillraceClient client = cluster.connect(TIMEOUT)) {
+      topic = Topics.existing(client.admin(), wanted.topic(), TIMEOUT);
     }
     Topics.requirePartition(topic.name(), wanted.partition(), topic.partitions().size());
     TopicDescription.Partition partition = topic.partitions().get(wanted.partition());
-    List<Integer> holders =
+    List<Integer> brokers =
         partition.replicas().stream().map(TopicDescription.Replica::broker).toList();
     int chosen =
-        broker != null ? broker : partition.leader() != 0 ? partition.leader() : holders.get(0);
+        broker != null ? broker : partition.leader() != 0 ? partition.leader() : brokers.get(0);
     Path directory =
-        home.dataDirectory(chosen)
-            .resolve("topics")
-            .resolve(topic.id() + "-" + partition.partition());
+        DataLayout.topics(home.dataDirectory(chosen))
+            .resolve(DataLayout.replicaName(topic.id(), partition.partition()));
     if (!Files.isDirectory(directory)) {
       throw new CommandException(
-          "broker "
-              + chosen
-              + " has no replica of "
-              + text
-              + " in "
-              + home.directory()
-              + "; those that should have one: "
-              + String.join(", ", holders.stream().map(String::valueOf).toList()));
+          "Broker " + chosen + " has no replica of " + text + "; it is assigned to " + brokers);
     }
     return directory;
   }

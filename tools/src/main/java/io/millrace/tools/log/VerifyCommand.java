@@ -1,55 +1,60 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.ControlContents;
-import io.millrace.broker.ReplicaVerifier;
-import io.millrace.broker.datadir.StoredFiles;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.io.Throttler;
-import io.millrace.broker.log.inspect.LogReport;
-import io.millrace.broker.log.inspect.LogVerifier;
-import io.millrace.broker.log.inspect.SegmentVerifier;
-import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.inspect.SegmentReport;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
+import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** {@code millrace log verify}: reads every byte and says what of it is wrong. */
+/** {@code millrace log verify}. */
 @Command(
     name = "verify",
     description = {
-      "Read a segment file, a partition's directory, a broker's data directory or its votes files"
-          + " to the end and check everything that is known of them: checksums, order of entries,"
-          + " offsets and terms, heads and footers, indexes, sync marks, checkpoints.",
-      "Nothing is changed, and the broker may run. Exit code 1 if damage is found."
+      "Check a broker's files for corruption.",
+      "Verifies checksums, offsets, terms, indexes, recovery points and checkpoints. The broker may"
+          + " be running. Exits with 1 if a file is corrupt."
     })
 final class VerifyCommand implements Callable<Integer> {
-  private final CommandContext context;
-  private final Patience patience = LiveFiles.patience();
-  private Path path;
+  private static final long RETRY_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
-  @Mixin private LogLocation place;
+  private final CommandContext context;
+  private final Disk disk = LocalDisk.readOnly();
+  private final List<SegmentReport> segments = new ArrayList<>();
+  private final List<LogProblem> problems = new ArrayList<>();
+  private long bytesRead;
+
+  @Mixin private LogLocation location;
 
   @Option(
       names = "--rate",
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
-      description = "Read so much a second at most, as 50m, to leave the disk to others")
-  private Long bytesPerSecond;
+      description = "Maximum bytes to read per second, such as 50m. Default: unlimited.")
+  private long bytesPerSecond = Long.MAX_VALUE;
 
   VerifyCommand(CommandContext context) {
     this.context = context;
@@ -57,101 +62,115 @@ final class VerifyCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    if (bytesPerSecond != null && bytesPerSecond < 1) {
-      throw new UsageException(
-          "--rate " + bytesPerSecond + " is below 1; leave it out for no limit");
-    }
-    path = place.resolve(context);
-    StoredFiles.Kind kind = LiveFiles.kindOf(path);
-    var result = new VerifyResult(path);
+    Quantities.requireAtLeast("--rate", bytesPerSecond, 1L);
+    Path path = location.resolve(context);
     Progress progress = context.progress();
+    var verifier =
+        new StorageVerifier(
+            disk, throttler(progress), () -> LockSupport.parkNanos(RETRY_PAUSE_NANOS));
     try {
-      switch (kind) {
-        case SEGMENT -> verifySegment(result, pacer(progress, bytesOf(List.of(path))));
-        case LOG -> verifyLogs(result, List.of(path), progress);
-        case DATA -> verifyData(result, progress);
-        case VOTES_FILE -> verifyVotes(result, path.toAbsolutePath().getParent());
-        case OTHER -> throw new IllegalStateException(path + " was refused before");
+      switch (PathKind.of(disk, path)) {
+        case SEGMENT -> add(verifier.verifySegment(path));
+        case REPLICA -> add(verifier.verifyReplica(path));
+        case HARD_STATE -> add(verifier.verifyHardState(path.toAbsolutePath().getParent()));
+        case DATA_DIRECTORY -> verifyDataDirectory(verifier, path, progress);
       }
+    } catch (LogFormatException e) {
+      throw new CommandException(e.getMessage(), e);
     } finally {
       progress.clear();
     }
-    context.output().fields(result.fields());
-    return result.errors() == 0 ? ExitCodes.OK : ExitCodes.FAILED;
+    long errors = problems.stream().filter(LogProblem::isError).count();
+    context.output().fields(summary(path, errors));
+    return errors == 0 ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
-  private void verifySegment(VerifyResult result, Throttler pacer) throws IOException {
-    LogVerifier verifier =
-        new LogVerifier(
-            LiveFiles.DISK,
-            new SegmentVerifier(LiveFiles.DISK, pacer, ControlContents::logTimeOf),
-            patience);
-    LogReport report;
-    try {
-      report = verifier.verifySegment(path, LiveFiles.isNewest(path));
-    } catch (LogFormatException e) {
-      throw new CommandException(e.getMessage(), e);
-    }
-    result.add(report, report.problems());
-  }
-
-  private void verifyData(VerifyResult result, Progress progress) throws IOException {
-    result.add(StoredFiles.identityProblems(LiveFiles.DISK, path));
-    verifyVotes(result, StoredFiles.raft(path));
-    verifyLogs(result, StoredFiles.logs(LiveFiles.DISK, path), progress);
-  }
-
-  private void verifyVotes(VerifyResult result, Path directory) throws IOException {
-    HardStateInspector.Report votes =
-        HardStateInspector.verify(LiveFiles.DISK, directory, patience);
-    result.groups(votes.preferred().latest().size());
-    result.add(votes.problems());
-  }
-
-  private void verifyLogs(VerifyResult result, List<Path> logs, Progress progress)
+  private void verifyDataDirectory(StorageVerifier verifier, Path path, Progress progress)
       throws IOException {
-    ReplicaVerifier verifier =
-        new ReplicaVerifier(LiveFiles.DISK, pacer(progress, bytesOf(logs)), patience);
-    for (Path log : logs) {
+    add(verifier.verifyProperties(path));
+    add(verifier.verifyHardState(DataLayout.raft(path)));
+    for (Path replica : DataLayout.replicas(disk, path)) {
       try {
-        ReplicaVerifier.Report report = verifier.verify(log);
-        result.add(report.log(), report.problems());
+        add(verifier.verifyReplica(replica));
       } catch (NoSuchFileException e) {
-        if (Files.exists(log)) {
+        if (disk.exists(replica)) {
           throw e;
         }
-        progress.step(log + " was removed meanwhile");
+        progress.step("Skipped " + replica + ": it was deleted");
       }
     }
   }
 
-  private static long bytesOf(List<Path> paths) throws IOException {
-    long bytes = 0;
-    for (Path each : paths) {
-      List<Path> files =
-          Files.isDirectory(each) ? StoredFiles.segments(LiveFiles.DISK, each) : List.of(each);
-      for (Path file : files) {
-        // Only for the progress: one that is gone by now counts nothing.
-        bytes += Files.exists(file) ? Files.size(file) : 0;
-      }
-    }
-    return bytes;
+  private void add(StorageVerifier.Report report) {
+    segments.addAll(report.segments());
+    problems.addAll(report.problems());
   }
 
-  private Throttler pacer(Progress progress, long total) {
-    Throttler rate =
-        bytesPerSecond == null ? Throttler.NONE : RateThrottler.ofSystem(bytesPerSecond);
-    long[] done = new long[1];
+  private Throttler throttler(Progress progress) {
+    Throttler rate = RateThrottler.ofSystem(bytesPerSecond);
     return bytes -> {
       rate.beforeRead(bytes);
-      done[0] += bytes;
+      bytesRead += bytes;
       if (progress.due()) {
-        progress.show(
-            "verified "
-                + Formats.bytes(done[0])
-                + " of about "
-                + Formats.bytes(Math.max(total, done[0])));
+        progress.show("Verified " + Formats.bytes(bytesRead));
       }
     };
+  }
+
+  private Map<String, Object> summary(Path path, long errors) {
+    var problemRows = new Output.Rows(List.of("severity", "file", "problem"));
+    for (LogProblem problem : problems) {
+      String severity = problem.severity().name().toLowerCase(Locale.ROOT).replace('_', ' ');
+      problemRows.add(severity, problem.file().toString(), problem.text());
+    }
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("segments", segmentRows());
+    fields.put("problems", problemRows);
+    fields.put("path", path.toString());
+    fields.put(
+        "logs", segments.stream().map(segment -> segment.log().getParent()).distinct().count());
+    fields.put("batches", segments.stream().mapToLong(SegmentReport::batches).sum());
+    fields.put("records", segments.stream().mapToLong(SegmentReport::records).sum());
+    fields.put("bytes", segments.stream().mapToLong(SegmentReport::fileBytes).sum());
+    fields.put("errors", errors);
+    fields.put("warnings", problems.size() - errors);
+    fields.put("verdict", errors == 0 ? "ok" : "FAILED: " + Formats.count(errors, "error"));
+    return fields;
+  }
+
+  private Output.Rows segmentRows() {
+    var rows =
+        new Output.Rows(
+            List.of("log", "segment", "bytes", "state", "entries", "offsets", "terms", "readable"));
+    for (SegmentReport segment : segments) {
+      EpochTable epochs = segment.epochs();
+      rows.add(
+          String.valueOf(segment.log().toAbsolutePath().normalize().getParent().getFileName()),
+          segment.log().getFileName().toString(),
+          segment.fileBytes(),
+          state(segment),
+          range(segment.name().firstIndex(), segment.nextIndex()),
+          range(segment.name().baseOffset(), segment.nextOffset()),
+          epochs.size() == 0 ? "none" : range(epochs.term(0), epochs.lastTerm() + 1),
+          segment.valid().stream()
+              .map(valid -> range(valid.firstIndex(), valid.nextIndex()))
+              .toList());
+    }
+    return rows;
+  }
+
+  private static String state(SegmentReport segment) {
+    if (!segment.corrupt().isEmpty()) {
+      return segment.hasTornTail() ? "torn tail" : "corrupt";
+    }
+    return segment.footer() == null ? "active" : "closed";
+  }
+
+  /** Formats {@code [first, next)} with inclusive bounds. */
+  static String range(long first, long next) {
+    if (next <= first) {
+      return "none";
+    }
+    return next == first + 1 ? Long.toString(first) : first + "-" + (next - 1);
   }
 }

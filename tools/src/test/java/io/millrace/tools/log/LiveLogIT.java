@@ -145,7 +145,7 @@ class LiveLogIT {
         terminal.run("log", "verify", data.toString(), "--output", "json", "--quiet");
     assertThat(verify.exitCode()).as(verify.out() + verify.err()).isEqualTo(ExitCodes.OK);
     JsonObject result = JsonParser.parseString(verify.out()).getAsJsonObject();
-    assertThat(result.get("damages").getAsInt()).isZero();
+    assertThat(result.get("errors").getAsInt()).isZero();
     assertThat(result.get("logs").getAsInt()).isEqualTo(PARTITIONS + 1);
     return result;
   }

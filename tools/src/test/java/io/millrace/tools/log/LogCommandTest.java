@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
@@ -95,7 +95,7 @@ class LogCommandTest {
     assertThat(lines.get(0)).contains("00000000000000000000.00000000000000000001.log", "bytes");
     assertThat(lines.get(1)).contains("INDEX", "TERM", "OFFSETS", "POSITION", "CONTENT");
     assertThat(lines.get(2))
-        .contains("SEGMENT_HEAD cluster=shop topic=" + StoredLog.TOPIC + " partition=0");
+        .contains("SEGMENT_HEADER cluster=shop topic=" + StoredLog.TOPIC + " partition=0");
     assertThat(lines.get(3)).contains("CONF peers=[b1:0:0, b2:0:0]");
     assertThat(lines.get(4)).contains("TIME logTimeMillis=" + StoredLog.TIME);
     assertThat(lines.get(5))
@@ -115,7 +115,7 @@ class LogCommandTest {
     List<JsonObject> batches = objects(dump.out());
     assertThat(batches)
         .extracting(batch -> batch.get("kind").getAsString())
-        .containsExactly("head", "entry", "entry", "entry", "entry");
+        .containsExactly("header", "entry", "entry", "entry", "entry");
     assertThat(batches.get(0).get("index").isJsonNull()).isTrue();
     assertThat(batches.get(0).getAsJsonObject("content").get("firstIndex").getAsLong())
         .isEqualTo(1);
@@ -177,11 +177,8 @@ class LogCommandTest {
     assertThat(at).isEqualTo(content.length);
     String text = run("log", "dump", file.toString(), "--annotate").out();
     assertThat(text)
-        .contains("partitionLeaderEpoch    -1: in the file only, no Raft entry")
-        .contains("formatVersion", "clusterId", "shop")
-        .contains("peers (1)", "'b1:0:0'")
-        .contains("logTimeMillis (1)", Long.toString(StoredLog.TIME))
-        .contains("CRC-32C of all bytes from the attributes on: matches")
+        .contains("partitionLeaderEpoch    -1, not a Raft entry")
+        .contains("1001 SEGMENT_HEADER", "1003 TIME", "CRC-32C of the following bytes")
         .contains("zstd, ", " bytes when decompressed")
         .containsPattern("\\+0 +[0-9a-f]+ +length +\\d+ bytes follow, record 1 of 1");
   }
@@ -215,7 +212,7 @@ class LogCommandTest {
     TestTerminal.Finished verify = run("log", "verify", log.toString());
 
     assertThat(verify.exitCode()).as(verify.out() + verify.err()).isEqualTo(ExitCodes.OK);
-    assertThat(verify.out()).contains("SEGMENT", "closed", "open").containsPattern("verdict +ok");
+    assertThat(verify.out()).contains("SEGMENT", "closed", "active").containsPattern("verdict +ok");
     JsonObject json =
         JsonParser.parseString(run("log", "verify", log.toString(), "--output", "json").out())
             .getAsJsonObject();
@@ -242,9 +239,9 @@ class LogCommandTest {
 
     assertThat(verify.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(verify.out())
-        .contains("damage", file.toString(), "the checksum does not match", "DAMAGED: 1 problem");
+        .contains("corruption", file.toString(), "the checksum does not match", "FAILED: 1 error");
     assertThat(alone.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(alone.out()).contains("the checksum does not match", "DAMAGED: 1 problem");
+    assertThat(alone.out()).contains("the checksum does not match", "FAILED: 1 error");
     assertThat(dump.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(dump.out()).containsPattern("BAD +the checksum does not match").contains("FOOT");
     assertThat(files(log)).isEqualTo(before);
@@ -253,7 +250,7 @@ class LogCommandTest {
   @Test
   void votesAreListedAndCompared() throws IOException {
     Path data = home.resolve("data");
-    DataDirectory.format(new LocalDisk(), data, "shop", 1, List.of(1));
+    BrokerStorage.format(new LocalDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
     try (HardStateStore votes = HardStateStore.open(new LocalDisk(), raft, 1)) {
       votes.saveVote("meta-shop", 7, "b1:0:0");
@@ -267,8 +264,7 @@ class LogCommandTest {
     flip(raft.resolve("votes.b"), 20);
     TestTerminal.Finished verify = run("log", "verify", raft.resolve("votes.b").toString());
     assertThat(verify.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(verify.out())
-        .contains("votes.b", "what follows its 0 good records, at position 8, is none");
+    assertThat(verify.out()).contains("votes.b", "invalid record at position 8");
   }
 
   @Test
@@ -286,12 +282,11 @@ class LogCommandTest {
           .containsExactly(
               "millrace: "
                   + file
-                  + " has segment format version 2, this broker knows up to 1: start the version"
-                  + " that wrote it");
+                  + " has format version 2, but this release supports up to 1. Use a newer release");
     }
     TestTerminal.Finished verify = run("log", "verify", log.toString());
     assertThat(verify.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(verify.out()).contains("newer format", "has segment format version 2");
+    assertThat(verify.out()).contains("newer format", "has format version 2");
     assertThat(files(log)).isEqualTo(before);
   }
 
@@ -301,7 +296,7 @@ class LogCommandTest {
     TestTerminal.Finished refused = run("log", "dump", notes.toString());
     assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(refused.errorLines()).hasSize(1);
-    assertThat(refused.err()).contains(notes + " is no segment (*.log), votes file");
+    assertThat(refused.err()).contains(notes + " is not a segment (*.log), hard state file");
 
     Path missing = home.resolve("missing");
     assertThat(run("log", "verify", missing.toString()).err())
@@ -310,6 +305,6 @@ class LogCommandTest {
     StoredLog.writeMany(log, 1, LogConfig.DEFAULT_SEGMENT_BYTES);
     Path foreign = Files.writeString(home.resolve("x.log"), "hello ".repeat(20));
     assertThat(run("log", "verify", foreign.toString()).err())
-        .contains(foreign + " is no segment: it does not begin with a head");
+        .contains(foreign + " is not a segment file: missing segment header");
   }
 }

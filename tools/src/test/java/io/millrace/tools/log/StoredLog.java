@@ -1,6 +1,5 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.ControlContents;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -94,11 +93,6 @@ final class StoredLog implements AutoCloseable, LogListener {
 
   @Override
   public void lowerRecoveryPoint(RecoveryPoint mark) {}
-
-  @Override
-  public long logTimeOf(ByteBuffer timeBatch) {
-    return ControlContents.logTimeOf(timeBatch);
-  }
 
   @Override
   public void close() throws IOException {

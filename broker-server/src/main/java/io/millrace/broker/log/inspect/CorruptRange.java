@@ -1,14 +1,12 @@
 package io.millrace.broker.log.inspect;
 
 /**
- * A part of a segment that holds no batches which can be believed.
+ * A part of a segment file that contains no trustworthy batches.
  *
- * @param index of the entry that has to begin here
- * @param offset of the record that has to be next here
- * @param position where it begins
- * @param endPosition where the next good batch begins, or the end of the file
- * @param incomplete the file ends inside a batch: what a process leaves that is killed while it
- *     writes
+ * @param index the Raft index expected at the start of the range
+ * @param offset the offset expected there
+ * @param endPosition the position of the next valid batch, or the file size
+ * @param incomplete whether the file ends inside a batch, as after a crash during a write
  */
 public record CorruptRange(
     long index, long offset, long position, long endPosition, boolean incomplete, String reason) {

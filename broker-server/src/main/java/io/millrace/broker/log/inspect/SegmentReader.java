@@ -1,9 +1,11 @@
 package io.millrace.broker.log.inspect;
 
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.PacedFile;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.IndexFile;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.SegmentCursor;
 import io.millrace.broker.log.segment.SegmentFooter;
@@ -12,382 +14,284 @@ import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.log.segment.SegmentScanner;
 import io.millrace.broker.log.segment.SegmentTruncatedException;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.ControlType;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.function.Predicate;
 
 /**
- * Goes through the batches of one segment file without being its owner: for tools, scrubbing and
- * salvage. Every header is checked against what came before and every checksum is computed. Where a
- * batch is bad the walk stops and says why; {@link #skip} finds the next good one behind it.
+ * Drives a {@link SegmentScanner} over a whole segment file and resumes after corruption. {@link
+ * #next} stops at an invalid batch, and {@link #skipCorruption} finds the next valid one.
  *
- * <p>The file may be written to meanwhile. What was behind its end when it was opened is not seen
- * before {@link #lookAgain}.
- *
- * <p>Owns: the open file, for reading. Threads: one. Memory: one buffer of 128 KiB, whatever the
- * file claims.
- *
- * <p>Errors: {@link LogFormatException} for a file of a newer version and for one that is no
- * segment; {@link SegmentTruncatedException} if it became shorter.
+ * <p>A broker may write the file concurrently. The reader sees it as of {@link #open}, and throws
+ * {@link SegmentTruncatedException} if it shrinks. Not thread-safe.
  */
 public final class SegmentReader implements Closeable {
 
-  /** Why there is no next batch. */
-  public enum Stop {
-    /** The file ends behind a batch. */
-    END,
-    /** The footer was the last batch. */
-    FOOT,
-    /** The file ends inside a batch. */
-    SHORT,
-    /** What stands there is no batch of this log. */
-    CORRUPT
-  }
-
-  private final Disk disk;
-  private final Path log;
-  private final Path indexPath;
-  private final PacedFile file;
-  private final SegmentReading reading;
-  private SegmentName name;
-  private long end;
-  private SegmentHeader head;
+  private final DiskFile file;
+  private final Throttler throttler;
+  private final SegmentHeader header;
+  private final SegmentName name;
+  private final IndexFile index;
+  private final long size;
   private SegmentCursor cursor;
   private SegmentScanner scanner;
-  private EpochTable epochs;
-  private IndexEntry due;
-  private boolean atHead;
-  private boolean headDue;
-  private int headBytes;
+  private EpochTable epochs = EpochTable.EMPTY;
+  private SegmentFooter footer;
+  private boolean headerPending;
+  private boolean ended;
+  private int nextIndexEntry;
 
-  /** Every header since the begin was seen and fits, so all that the cursor counted is true. */
-  private boolean complete;
+  /** The invalid data at the cursor, extending to the end of the file; null if there is none. */
+  private CorruptRange corruption;
 
-  /** A bad batch was passed: if its header is what is bad, the chain of the footer cannot match. */
+  /**
+   * Whether batches were skipped, so that the cursor's totals cannot be compared with the footer.
+   */
+  private boolean skipped;
+
+  /** Whether a possibly corrupt batch header went into the cursor's CRC chain. */
   private boolean chainBroken;
 
-  private boolean skippedByIndex;
-  private Stop stop;
-  private String reason;
-  private SegmentFooter footer;
-
-  private SegmentReader(Disk disk, Path log, PacedFile file, SegmentReading reading) {
-    this.disk = disk;
-    this.log = log;
-    this.indexPath = indexBeside(log);
+  private SegmentReader(Disk disk, Path log, DiskFile file, Throttler throttler)
+      throws IOException {
     this.file = file;
-    this.reading = reading;
-  }
-
-  public static SegmentReader open(Disk disk, Path log, SegmentReading reading) throws IOException {
-    SegmentReader walk =
-        new SegmentReader(
-            disk, log, new PacedFile(disk.open(log, false), reading.throttler()), reading);
-    boolean opened = false;
-    try {
-      walk.end = walk.file.size();
-      walk.begin();
-      opened = true;
-      return walk;
-    } finally {
-      if (!opened) {
-        walk.close();
-      }
-    }
-  }
-
-  private static Path indexBeside(Path log) {
-    String file = log.getFileName().toString();
-    int dot = file.lastIndexOf('.');
-    return log.resolveSibling((dot < 0 ? file : file.substring(0, dot)) + ".idx");
-  }
-
-  private void begin() throws IOException {
-    SegmentHeader.At found;
-    try {
-      found = SegmentHeader.find(file, end);
-    } catch (LogFormatException e) {
-      throw new LogFormatException(log + " has " + e.getMessage());
-    }
-    head = found.head();
-    headBytes = found.bytes();
-    name = head == null ? SegmentName.parse(log) : head.name();
+    this.throttler = throttler;
+    SegmentHeader.ReadResult start = SegmentHeader.read(file, log);
+    throttler.beforeRead(start.bytes());
+    header = start.header();
+    name = header == null ? SegmentName.parse(log) : header.name();
     if (name == null) {
-      throw new LogFormatException(log + " is no segment: " + found.problem());
+      throw new LogFormatException(log + " is not a segment file: " + start.problem());
     }
-    epochs = EpochTable.EMPTY;
-    complete = head != null;
-    chainBroken = head == null;
-    atHead = head == null;
-    headDue = head != null;
-    stop = null;
-    if (atHead) {
-      stopAt(found.cutShort() ? Stop.SHORT : Stop.CORRUPT, found.problem());
-    }
-    cursor = SegmentCursor.behindHead(name, headBytes, head == null ? -1 : head.logTime(), 0);
-    scanner = scanner(cursor);
-    if (head != null
-        && (reading.fromIndex() > name.firstIndex() || reading.fromOffset() > name.baseOffset())) {
-      seek();
+    String baseName = log.getFileName().toString().replaceFirst("\\.log$", "");
+    // Read the index first, so that it never refers to data beyond the size.
+    index = IndexFile.open(disk, log.resolveSibling(baseName + ".idx"), name);
+    size = file.size();
+    moveTo(
+        SegmentCursor.afterHeader(name, start.bytes(), header == null ? -1 : header.logTime(), 0));
+    headerPending = header != null;
+    if (header == null) {
+      stopAtCorruption(start.incomplete(), start.problem());
     }
   }
 
-  private SegmentScanner scanner(SegmentCursor at) {
-    return new SegmentScanner(
-        file,
-        end,
-        at,
-        true,
-        reading.logTimeOf(),
-        entry -> {
-          due = entry;
-          return null;
-        });
-  }
-
-  private BatchSearch search() {
-    return new BatchSearch(disk, indexPath, name, file, end, reading.logTimeOf());
-  }
-
-  /** To the last index entry before what is asked for; stays where it is if that leads nowhere. */
-  private void seek() throws IOException {
-    IndexEntry entry = search().entryBefore(reading.fromIndex(), reading.fromOffset());
-    if (entry != null) {
-      goTo(SegmentCursor.at(entry), entry);
-      complete = false;
+  /**
+   * Opens a segment file and the index next to it.
+   *
+   * @throws LogFormatException if the file is not a segment or has a newer format
+   */
+  public static SegmentReader open(Disk disk, Path log, Throttler throttler) throws IOException {
+    DiskFile file = disk.open(log, false);
+    try {
+      return new SegmentReader(disk, log, file, throttler);
+    } catch (IOException | RuntimeException e) {
+      file.close();
+      throw e;
     }
   }
 
-  private void goTo(SegmentCursor place, IndexEntry entryOrNull) {
-    cursor = place;
-    scanner = scanner(place);
-    if (entryOrNull != null && entryOrNull.kind() != IndexEntry.END) {
-      epochs = epochs.with(entryOrNull.term(), entryOrNull.index(), entryOrNull.offset());
+  /** Skips ahead to the last index entry that matches, if a valid batch starts there. */
+  public void seek(Predicate<IndexEntry> atOrBeforeTarget) throws IOException {
+    IndexEntry entry =
+        index.validEntries().stream().takeWhile(atOrBeforeTarget).reduce(null, (a, b) -> b);
+    if (corruption == null && entry != null && entry.position() > cursor.position()) {
+      resumeAt(entry);
     }
   }
 
-  /** The next batch, its checksum verified; null where there is none, see {@link #stop}. */
+  /** Returns the next verified batch, or null at the end or at {@link #corruption}. */
   public StoredBatch next() throws IOException {
-    if (headDue) {
-      headDue = false;
-      return batch(
-          StoredBatch.Kind.HEADER, 0, readHeader(0), headBytes, ControlType.SEGMENT_HEADER.code());
+    if (headerPending) {
+      headerPending = false;
+      return new StoredBatch(
+          StoredBatch.Kind.HEADER, -1, 0, BatchHeader.read(read(0, BatchHeader.SIZE), 0));
     }
-    if (stop != null) {
+    if (ended) {
       return null;
     }
-    due = null;
-    SegmentScanner.Verdict verdict = BatchSearch.scan(scanner, cursor.index + 1, file, end);
-    switch (verdict) {
-      case STOPPED -> {
-        if (due != null) {
-          epochs = epochs.with(due.term(), due.index(), due.offset());
-        }
-        int size = cursor.headerSize();
-        return batch(
-            StoredBatch.Kind.ENTRY,
-            (long) cursor.position - size,
-            BatchHeader.read(cursor.header(), 0),
-            size,
-            scanner.controlType());
-      }
-      case FOOT -> {
-        return passFoot();
-      }
-      case CORRUPT -> {
-        if (scanner.footer() != null && chainBroken) {
-          return passFoot();
-        }
-        stopAt(Stop.CORRUPT, scanner.reason());
-      }
-      case SHORT -> stopAt(Stop.SHORT, scanner.reason());
-      case END -> stopAt(Stop.END, null);
+    long position = cursor.position();
+    SegmentScanner.Result result = scanner.next();
+    BatchHeader batch = BatchHeader.read(cursor.header(), 0);
+    if (result == SegmentScanner.Result.ENTRY) {
+      epochs = epochs.with(cursor.term(), cursor.index() - 1, batch.baseOffset());
+      return new StoredBatch(StoredBatch.Kind.ENTRY, cursor.index() - 1, position, batch);
+    }
+    ended = true;
+    if (result == SegmentScanner.Result.FOOTER || scanner.footer() != null && chainBroken) {
+      footer = scanner.footer();
+      checkFooter();
+      return new StoredBatch(StoredBatch.Kind.FOOTER, -1, position, batch);
+    }
+    if (result != SegmentScanner.Result.END) {
+      stopAtCorruption(result == SegmentScanner.Result.INCOMPLETE, scanner.reason());
     }
     return null;
   }
 
-  private StoredBatch batch(
-      StoredBatch.Kind kind, long position, BatchHeader header, int size, int controlType) {
-    long index = kind == StoredBatch.Kind.ENTRY ? cursor.index - 1 : StoredBatch.NO_INDEX;
-    return new StoredBatch(kind, index, position, size, header, controlType);
-  }
-
-  private BatchHeader readHeader(long position) throws IOException {
-    ByteBuffer header = ByteBuffer.allocate(BatchHeader.SIZE);
-    if (!file.readFully(header, position)) {
-      throw new SegmentTruncatedException("it became shorter while it was read", null);
-    }
-    return BatchHeader.read(header, 0);
-  }
-
-  private StoredBatch passFoot() {
-    footer = scanner.footer();
-    long behind = end - scanner.footEnd();
+  private void checkFooter() {
     if (cursor.headerTerm() != SegmentHeader.NO_TERM) {
-      stopAt(Stop.CORRUPT, "the footer has term " + cursor.headerTerm());
-    } else if (complete && !cursor.footer(epochs, name).equals(footer)) {
-      stopAt(Stop.CORRUPT, "the footer does not sum up what stands before it: " + footer);
-    } else if (behind > 0) {
-      stopAt(Stop.CORRUPT, behind + " bytes stand behind the footer");
-    } else {
-      stopAt(Stop.FOOT, null);
+      stopAtCorruption(false, "the footer has term " + cursor.headerTerm());
+    } else if (!skipped && !cursor.footer(epochs, name).equals(footer)) {
+      stopAtCorruption(false, "the footer's totals do not match the segment: " + footer);
+    } else if (size > scanner.footerEnd()) {
+      stopAtCorruption(false, (size - scanner.footerEnd()) + " unexpected bytes after the footer");
     }
-    return batch(
-        StoredBatch.Kind.FOOTER,
-        cursor.position,
-        BatchHeader.read(cursor.header(), 0),
-        (int) (scanner.footEnd() - cursor.position),
-        ControlType.SEGMENT_FOOTER.code());
   }
 
-  private void stopAt(Stop newStop, String why) {
-    stop = newStop;
-    reason = why;
+  private void stopAtCorruption(boolean incomplete, String reason) {
+    ended = true;
+    corruption =
+        new CorruptRange(
+            cursor.index(), cursor.offset(), cursor.position(), size, incomplete, reason);
   }
 
   /**
-   * Takes the file as it is now and goes on from the last good batch: after {@link Stop#END} for
-   * what was written since, at a bad place because it may have been in the middle of a write.
+   * Moves past the invalid data at which {@link #next} stopped. The next valid batch is found by
+   * the corrupt batch's length field, or else through the index.
+   *
+   * @return the skipped range, or null if the reader has reached the end of the file
    */
-  public void lookAgain() throws IOException {
-    long now = file.size();
-    if (now < cursor.position) {
-      throw new SegmentTruncatedException(
-          "it has " + now + " bytes, it had " + cursor.position, null);
+  public CorruptRange skipCorruption() throws IOException {
+    CorruptRange range = corruption;
+    corruption = null;
+    if (range == null || scanner.footer() != null) {
+      return range;
     }
-    end = now;
-    if (atHead) {
-      begin();
-    } else if (footer == null) {
-      stop = null;
-      scanner = scanner(cursor);
+    chainBroken = skipByLength();
+    if (!chainBroken && !skipByIndex()) {
+      return range;
     }
+    return new CorruptRange(
+        range.index(), range.offset(), range.position(), cursor.position(), false, range.reason());
   }
 
-  /**
-   * From a bad place to the next good batch: the one behind it if its length is right, else one
-   * that the index knows. False if there is none; then the walk stays where it is.
-   */
-  public boolean skip() throws IOException {
-    if (stop != Stop.SHORT && stop != Stop.CORRUPT || footer != null || scanner.footer() != null) {
+  private boolean skipByLength() throws IOException {
+    long remaining = size - cursor.position();
+    if (remaining < BatchHeader.SIZE) {
       return false;
     }
-    BatchSearch search = search();
-    SegmentCursor behind = search.behind(cursor, atHead);
-    IndexEntry entry = behind == null ? search.entryBehind(cursor) : null;
-    if (behind == null && entry == null) {
+    ByteBuffer corrupt = read(cursor.position(), BatchHeader.SIZE);
+    long length = BatchHeader.sizeInBytes(corrupt, 0);
+    if (length < BatchHeader.SIZE
+        || length > remaining
+        || !BatchHeader.isControl(corrupt, 0) && BatchHeader.lastOffsetDelta(corrupt, 0) < 0) {
       return false;
     }
-    skippedByIndex = behind == null;
-    chainBroken = !skippedByIndex;
-    goTo(skippedByIndex ? SegmentCursor.at(entry) : behind, entry);
-    complete = false;
-    atHead = false;
-    stop = null;
-    reason = null;
+    boolean atSegmentHeader = cursor.position() == 0;
+    return resumeAt(
+        atSegmentHeader
+            ? IndexEntry.endOfEmpty(name, (int) length, -1, 0)
+            : cursor.skip(corrupt).endEntry());
+  }
+
+  private boolean skipByIndex() throws IOException {
+    while (nextIndexEntry < index.count()) {
+      IndexEntry entry = index.entry(nextIndexEntry++);
+      if (entry != null
+          && entry.position() > cursor.position()
+          && entry.index() >= cursor.index()
+          && entry.offset() >= cursor.offset()
+          && resumeAt(entry)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /** Continues at a position if a valid entry or the footer starts there. */
+  private boolean resumeAt(IndexEntry start) throws IOException {
+    if (size - start.position() < BatchHeader.SIZE) {
+      return false;
+    }
+    // Check the header alone first, because a large corrupt range has many candidates.
+    SegmentCursor probe = new SegmentCursor(start);
+    probe.load(read(start.position(), BatchHeader.SIZE), 0);
+    if (probe.mismatch() != null) {
+      return false;
+    }
+    SegmentScanner.Result result = new SegmentScanner(file, size, probe, true, throttler).next();
+    if (result != SegmentScanner.Result.ENTRY && result != SegmentScanner.Result.FOOTER) {
+      return false;
+    }
+    moveTo(new SegmentCursor(start));
+    skipped = true;
     return true;
   }
 
-  /** All bytes of a batch; null if they are more than {@code maxBytes}. */
-  public ByteBuffer read(StoredBatch batch, int maxBytes) throws IOException {
-    if (batch.size() > maxBytes) {
-      return null;
-    }
-    ByteBuffer bytes = ByteBuffer.allocate(batch.size());
-    if (!file.readFully(bytes, batch.position())) {
-      throw new SegmentTruncatedException("it became shorter while it was read", null);
+  private void moveTo(SegmentCursor start) {
+    cursor = start;
+    scanner = new SegmentScanner(file, size, cursor, true, throttler);
+    ended = false;
+  }
+
+  /** Reads all bytes of a batch. */
+  public ByteBuffer read(StoredBatch batch) throws IOException {
+    return read(batch.position(), batch.size());
+  }
+
+  private ByteBuffer read(long position, int length) throws IOException {
+    ByteBuffer bytes = ByteBuffer.allocate(length);
+    if (!file.readFully(bytes, position)) {
+      throw new SegmentTruncatedException();
     }
     return bytes.flip();
   }
 
-  /** Null while there may be a next batch. */
-  public Stop stop() {
-    return stop;
-  }
-
-  /** What is wrong, with {@link Stop#SHORT} and {@link Stop#CORRUPT}. */
-  public String reason() {
-    return reason;
-  }
-
+  /** Returns the name in the header, or the file's name if the header is unreadable. */
   public SegmentName name() {
     return name;
   }
 
-  /** Null if it cannot be read. */
-  public SegmentHeader head() {
-    return head;
+  /** Returns the header, or null if it is unreadable. */
+  public SegmentHeader header() {
+    return header;
   }
 
-  /** Null before it was reached, and if there is none. */
+  /** Returns the footer once it has been read, otherwise null. */
   public SegmentFooter footer() {
     return footer;
   }
 
-  /** Raft index of the next entry. */
-  public long index() {
-    return cursor.index;
+  public SegmentCursor cursor() {
+    return cursor;
   }
 
-  /** Offset of the next record. */
-  public long offset() {
-    return cursor.offset;
+  public long size() {
+    return size;
   }
 
-  /** Where the next batch begins, or the bad place. */
-  public long position() {
-    return cursor.position;
-  }
-
-  /** The size of the file when it was last looked at. */
-  public long end() {
-    return end;
-  }
-
-  /** Terms of the batches passed. */
   EpochTable epochs() {
     return epochs;
   }
 
-  /** The index entry that stands in front of the last batch; null if none has to. */
-  IndexEntry due() {
-    return due;
+  IndexFile index() {
+    return index;
   }
 
-  SegmentCursor cursor() {
-    return cursor;
+  SegmentScanner scanner() {
+    return scanner;
   }
 
-  Path indexPath() {
-    return indexPath;
+  /** Returns whether the batch right after the last corrupt one continued the log. */
+  boolean skippedByLength() {
+    return chainBroken;
   }
 
-  /**
-   * What stands behind the bad batch was found by the index alone: it does not fit what was before.
-   */
-  boolean skippedByIndex() {
-    return skippedByIndex;
-  }
-
-  /** The footer stands where it has to, but sums up other headers than those before it. */
-  boolean footHasOtherChain() {
-    return stop == Stop.CORRUPT && footer == null && scanner.footer() != null;
-  }
-
-  /** A term is below the one before: either of them is wrong. */
-  boolean termFell() {
-    return stop == Stop.CORRUPT
-        && !atHead
-        && end - cursor.position >= BatchHeader.SIZE
+  /** Returns whether the reader stopped at a plausible batch with a lower term than the last. */
+  boolean stoppedAtLowerTerm() {
+    return corruption != null
+        && !corruption.incomplete()
         && cursor.mismatch() == null
         && cursor.headerTerm() > 0
-        && cursor.headerTerm() < cursor.term;
+        && cursor.headerTerm() < cursor.term();
   }
 
   @Override
   public void close() throws IOException {
-    file.close();
+    try (file) {
+      index.close();
+    }
   }
 }

@@ -1,7 +1,7 @@
 package io.millrace.broker.log.inspect;
 
-import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.RecoveryPointSlot;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.log.segment.SegmentName;
@@ -9,20 +9,18 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * What a segment file holds, read from its first byte to its last.
+ * The result of verifying a segment file.
  *
- * @param name of the segment as its head says; as the file is named if the head cannot be read
- * @param header null if it cannot be read
- * @param footer null if there is none that can be believed
- * @param nextIndex behind the last entry, as far as that could be followed
- * @param nextOffset behind the last record
- * @param valid ranges of good batches, ascending; one if all is well, none if there are no batches
- * @param corrupt what lies between them, ascending
- * @param epochs terms of the good batches
- * @param sums over the good batches
- * @param mark the sync mark in the index; null = none
- * @param syncFailed the index notes that an fsync failed after the mark
- * @param indexProblem why the index cannot be used as it is, or what of it is wrong; null = nothing
+ * @param name the name in the header, or the file's name if the header is unreadable
+ * @param header null if unreadable
+ * @param footer null if missing or invalid
+ * @param nextIndex the index after the last entry that could be located
+ * @param nextOffset the offset after that entry
+ * @param valid ranges of valid entries, ascending
+ * @param corrupt the ranges between them
+ * @param epochs the terms of the entries that were read
+ * @param recoveryPoint the recovery point in the index, or null
+ * @param indexProblem what is wrong with the index, or null
  */
 public record SegmentReport(
     Path log,
@@ -35,35 +33,21 @@ public record SegmentReport(
     List<ValidRange> valid,
     List<CorruptRange> corrupt,
     EpochTable epochs,
-    Sums sums,
-    RecoveryPoint mark,
-    boolean syncFailed,
+    RecoveryPointSlot recoveryPoint,
     String indexProblem) {
 
-  /**
-   * @param minTimestamp the least base timestamp of a record batch, -1 = none
-   * @param maxTimestamp of any record, -1 = none
-   * @param logTime in force at the end, -1 = none
-   */
-  public record Sums(
-      long batches,
-      long controlBatches,
-      long records,
-      long recordBytes,
-      long minTimestamp,
-      long maxTimestamp,
-      long firstLogTime,
-      long logTime) {}
-
-  public SegmentReport {
-    valid = List.copyOf(valid);
-    corrupt = List.copyOf(corrupt);
+  /** Returns the number of valid entries. */
+  public long batches() {
+    return valid.stream().mapToLong(range -> range.nextIndex() - range.firstIndex()).sum();
   }
 
-  /** True if the only bad place is a batch that was not written to its end. */
+  /** Returns the number of offsets in valid entries. */
+  public long records() {
+    return valid.stream().mapToLong(range -> range.nextOffset() - range.firstOffset()).sum();
+  }
+
+  /** Returns whether the only problem is an incomplete batch at the end of the file. */
   public boolean hasTornTail() {
-    return corrupt.size() == 1
-        && corrupt.get(0).incomplete()
-        && corrupt.get(0).endPosition() == fileBytes;
+    return corrupt.size() == 1 && corrupt.get(0).incomplete();
   }
 }

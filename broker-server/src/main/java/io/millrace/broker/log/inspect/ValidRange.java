@@ -1,11 +1,6 @@
 package io.millrace.broker.log.inspect;
 
-/**
- * A part of a segment whose batches are whole and follow each other: what a salvage may keep. Ends
- * are exclusive.
- *
- * @param position of the first batch in the file
- */
+/** Consecutive valid entries in a segment file. All ends are exclusive. */
 public record ValidRange(
     long firstIndex,
     long nextIndex,
@@ -14,8 +9,13 @@ public record ValidRange(
     long position,
     long endPosition) {
 
-  /** What of it lies before a place inside it. */
-  ValidRange before(long index, long offset, long end) {
+  static ValidRange emptyAt(StoredBatch batch) {
+    long offset = batch.header().baseOffset();
+    return new ValidRange(
+        batch.index(), batch.index(), offset, offset, batch.position(), batch.position());
+  }
+
+  ValidRange endingAt(long index, long offset, long end) {
     return new ValidRange(firstIndex, index, firstOffset, offset, position, end);
   }
 }

@@ -1,199 +1,111 @@
 package io.millrace.broker.log.repair;
 
-import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.Throttler;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.inspect.SegmentReader;
-import io.millrace.broker.log.inspect.SegmentReading;
 import io.millrace.broker.log.inspect.SegmentReport;
-import io.millrace.broker.log.inspect.SegmentVerifier;
 import io.millrace.broker.log.inspect.StoredBatch;
 import io.millrace.broker.log.inspect.ValidRange;
-import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.segment.EpochTable;
-import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.SegmentFooter;
-import io.millrace.broker.log.segment.SegmentMetadata;
 import io.millrace.broker.log.segment.SegmentName;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 
 /**
- * What can be read of a log that cannot be opened: everything but some gaps. For other replicas
- * that lack something else, and for whoever has to decide what may be lost.
- *
- * <p>A look at the files as they were; changes nothing. Closed segments with a footer are believed
- * until one of their entries is read, the others are read as a whole.
- *
- * <p>Owns: the file that is being read. Threads: any, one at a time.
+ * A read-only snapshot of a log that is too corrupt to open. Replicas that are corrupt in different
+ * places use it to repair each other. Closed segments are trusted by their footers until an entry
+ * is read. Thread-safe.
  */
 public final class CorruptLog implements ReadableLog, AutoCloseable {
 
-  /** Bound of one batch. */
-  private static final int MAX_BATCH_BYTES = (int) LogConfig.MAX_SEGMENT_BYTES;
-
-  private final Disk disk;
-  private final Path directory;
-  private final List<SegmentName> names;
-  private final List<Gap> gaps;
-  private final EpochTable epochs;
-  private final long nextIndex;
-  private final long nextOffset;
-  private SegmentReader walk; // guarded by this
-  private SegmentName walked; // guarded by this
+  private final LogInspector inspector;
+  private final List<SegmentName> segments;
+  private final List<SegmentRepair.Gap> gaps = new ArrayList<>();
+  private EpochTable epochs = EpochTable.EMPTY;
+  private SegmentName end;
+  private SegmentReader reader; // guarded by this
   private boolean closed; // guarded by this
 
-  private CorruptLog(Look look) {
-    this.disk = look.disk;
-    this.directory = look.directory;
-    this.names = List.copyOf(look.names);
-    this.gaps = List.copyOf(look.gaps);
-    this.epochs = look.epochs;
-    this.nextIndex = look.nextIndex;
-    this.nextOffset = look.nextOffset;
+  private CorruptLog(LogInspector inspector, List<SegmentName> segments, long suspectIndex)
+      throws IOException {
+    this.inspector = inspector;
+    this.segments = segments;
+    end = segments.get(0);
+    int suspect = LogInspector.floor(segments, suspectIndex);
+    for (int i = 0; i < segments.size(); i++) {
+      addGapUpTo(segments.get(i));
+      SegmentFooter.At stored = inspector.metadata(segments.get(i)).end();
+      if (stored == null || i == suspect) {
+        addValidRanges(inspector.verify(segments.get(i)));
+      } else {
+        epochs = epochs.withAll(stored.footer().epochs());
+        end = stored.footer().nextSegment();
+      }
+    }
   }
 
   /**
-   * Looks at all segments.
+   * Finds the readable entries of a log. Returns null if it has no segments.
    *
-   * @param suspect an entry whose segment is not believed; 0 = none
-   * @return null if there is no segment
-   * @throws LogFormatException the files belong to another log or to a newer version
+   * @param suspectIndex an entry whose segment is verified even if it has a footer, or 0
    */
-  public static CorruptLog scan(
-      Disk disk,
-      Path directory,
-      LogIdentity identity,
-      LogListener listener,
-      Throttler throttler,
-      long suspect)
-      throws IOException {
-    if (!disk.exists(directory)) {
-      return null;
-    }
-    Look look = new Look(disk, directory, identity, listener, throttler);
-    return look.run(suspect) ? new CorruptLog(look) : null;
+  public static CorruptLog scan(LogInspector inspector, long suspectIndex) throws IOException {
+    List<SegmentName> segments = inspector.segments();
+    return segments.isEmpty() ? null : new CorruptLog(inspector, segments, suspectIndex);
   }
 
-  /** One look at the directory. */
-  private static final class Look {
-
-    final Disk disk;
-    final Path directory;
-    final LogIdentity identity;
-    final SegmentVerifier verifier;
-    final List<SegmentName> names = new ArrayList<>();
-    final List<Gap> gaps = new ArrayList<>();
-    EpochTable epochs = EpochTable.EMPTY;
-    long nextIndex;
-    long nextOffset;
-
-    Look(
-        Disk disk,
-        Path directory,
-        LogIdentity identity,
-        LogListener listener,
-        Throttler throttler) {
-      this.disk = disk;
-      this.directory = directory;
-      this.identity = identity;
-      this.verifier = new SegmentVerifier(disk, throttler, listener::logTimeOf);
-    }
-
-    boolean run(long suspect) throws IOException {
-      for (Path file : disk.list(directory)) {
-        SegmentName name = SegmentName.parse(file);
-        if (name != null && SegmentName.isLog(file)) {
-          names.add(name);
-        }
-      }
-      names.sort(
-          Comparator.comparingLong(SegmentName::firstIndex)
-              .thenComparingLong(SegmentName::baseOffset));
-      if (names.isEmpty()) {
-        return false;
-      }
-      nextIndex = names.get(0).firstIndex();
-      nextOffset = names.get(0).baseOffset();
-      for (int i = 0; i < names.size(); i++) {
-        SegmentName name = names.get(i);
-        SegmentName next = i + 1 < names.size() ? names.get(i + 1) : null;
-        passTo(name.firstIndex(), name.baseOffset());
-        SegmentMetadata found = SegmentMetadata.inspect(disk, directory, name, identity);
-        boolean suspected =
-            name.firstIndex() <= suspect && (next == null || suspect < next.firstIndex());
-        if (found.end() != null && !suspected) {
-          SegmentFooter footer = found.end().footer();
-          epochs = epochs.withAll(footer.epochs());
-          nextIndex = footer.lastIndex() + 1;
-          nextOffset = footer.nextOffset();
-        } else {
-          read(name);
-        }
-      }
-      return true;
-    }
-
-    private void read(SegmentName name) throws IOException {
-      SegmentReport report = verifier.verify(name.log(directory), SegmentVerifier.Patience.NONE);
-      for (ValidRange range : report.valid()) {
-        if (range.firstIndex() >= nextIndex) {
-          passTo(range.firstIndex(), range.firstOffset());
-          nextIndex = range.nextIndex();
-          nextOffset = range.nextOffset();
-        }
-      }
-      epochs = epochs.withAll(report.epochs());
-      if (report.footer() != null) {
-        passTo(report.footer().lastIndex() + 1, report.footer().nextOffset());
+  private void addValidRanges(SegmentReport report) {
+    for (ValidRange range : report.valid()) {
+      if (range.firstIndex() >= end.firstIndex()) {
+        addGapUpTo(new SegmentName(range.firstOffset(), range.firstIndex()));
+        end = new SegmentName(range.nextOffset(), range.nextIndex());
       }
     }
-
-    private void passTo(long index, long offset) {
-      if (index > nextIndex) {
-        gaps.add(new Gap(nextIndex, index, nextOffset, offset));
-        nextIndex = index;
-        nextOffset = offset;
-      }
+    epochs = epochs.withAll(report.epochs());
+    if (report.footer() != null) {
+      addGapUpTo(report.footer().nextSegment());
     }
   }
 
-  /** What cannot be read, ascending. What stood behind {@link #lastIndex} is not known. */
-  public List<Gap> gaps() {
-    return gaps;
+  private void addGapUpTo(SegmentName next) {
+    if (next.firstIndex() > end.firstIndex()) {
+      gaps.add(SegmentRepair.Gap.between(end, next));
+      end = next;
+    }
   }
 
-  /** Offset behind the last record that can be read. */
-  @Override
-  public long logEndOffset() {
-    return nextOffset;
+  /** Returns the unreadable ranges, ascending. Entries after {@link #lastIndex} may be lost too. */
+  public List<SegmentRepair.Gap> gaps() {
+    return List.copyOf(gaps);
   }
 
   @Override
   public Path directory() {
-    return directory;
+    return inspector.directory();
   }
 
   @Override
   public long firstIndex() {
-    return names.get(0).firstIndex();
+    return segments.get(0).firstIndex();
   }
 
   @Override
   public long lastIndex() {
-    return nextIndex - 1;
+    return end.firstIndex() - 1;
   }
 
   @Override
   public long logStartOffset() {
-    return names.get(0).baseOffset();
+    return segments.get(0).baseOffset();
+  }
+
+  @Override
+  public long logEndOffset() {
+    return end.baseOffset();
   }
 
   @Override
@@ -201,61 +113,48 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
     return epochs;
   }
 
-  private boolean has(long index) {
+  private boolean contains(long index) {
     return index >= firstIndex()
-        && index < nextIndex
+        && index <= lastIndex()
         && gaps.stream().noneMatch(gap -> gap.firstIndex() <= index && index < gap.nextIndex());
   }
 
   @Override
   public long termAt(long index) {
-    return has(index) ? epochs.termAt(index) : 0;
+    return contains(index) ? epochs.termAt(index) : 0;
   }
 
   @Override
   public synchronized ByteBuffer read(long index) throws IOException {
-    if (closed || !has(index)) {
+    if (closed || !contains(index)) {
       return null;
     }
-    SegmentName name = null;
-    for (SegmentName each : names) {
-      name = each.firstIndex() <= index ? each : name;
+    SegmentName name = segments.get(LogInspector.floor(segments, index));
+    if (reader == null || !reader.name().equals(name) || reader.cursor().index() > index) {
+      closeReader();
+      reader = inspector.open(name);
+      reader.seek(entry -> entry.index() <= index);
     }
-    if (walk == null || !name.equals(walked) || walk.index() > index) {
-      begin(name, index);
-    }
-    while (true) {
-      StoredBatch batch = walk.next();
-      if (batch == null) {
-        if (!walk.skip()) {
-          return null;
+    do {
+      for (StoredBatch batch = reader.next(); batch != null; batch = reader.next()) {
+        if (batch.index() >= index) {
+          return batch.index() == index ? reader.read(batch) : null;
         }
-      } else if (batch.kind() == StoredBatch.Kind.ENTRY && batch.index() == index) {
-        return walk.read(batch, MAX_BATCH_BYTES);
-      } else if (batch.kind() == StoredBatch.Kind.ENTRY && batch.index() > index) {
-        return null;
       }
-    }
+    } while (reader.skipCorruption() != null);
+    return null;
   }
 
-  private void begin(SegmentName name, long index) throws IOException {
-    closeWalk();
-    walk =
-        SegmentReader.open(
-            disk, name.log(directory), new SegmentReading(bytes -> {}, batch -> -1, index, 0));
-    walked = name;
-  }
-
-  private void closeWalk() throws IOException {
-    if (walk != null) {
-      walk.close();
-      walk = null;
+  private void closeReader() throws IOException {
+    if (reader != null) {
+      reader.close();
+      reader = null;
     }
   }
 
   @Override
   public synchronized void close() throws IOException {
     closed = true;
-    closeWalk();
+    closeReader();
   }
 }

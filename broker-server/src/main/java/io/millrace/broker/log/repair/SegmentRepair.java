@@ -1,46 +1,52 @@
 package io.millrace.broker.log.repair;
 
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.Throttler;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.Quarantine;
 import io.millrace.broker.log.inspect.CorruptRange;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.inspect.SegmentReader;
-import io.millrace.broker.log.inspect.SegmentReading;
 import io.millrace.broker.log.inspect.SegmentReport;
 import io.millrace.broker.log.inspect.SegmentVerifier;
 import io.millrace.broker.log.inspect.StoredBatch;
 import io.millrace.broker.log.inspect.ValidRange;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.SegmentCursor;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
-import io.millrace.broker.log.segment.SegmentMetadata;
 import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.segment.SegmentTruncatedException;
+import io.millrace.protocol.batch.ControlBatch;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 
 /**
- * Makes a damaged segment what it was: its readable batches stay, and those that cannot be read, or
- * all if the file is gone, come from somewhere else. The result is verified as a whole, by every
- * checksum and by the chain of all headers in the footer, before it takes the place of the old
- * file, which is set aside.
+ * Restores a corrupt or missing segment. Valid batches are kept and the rest is fetched from
+ * another replica. The result is the original sequence of entries, so the replica keeps its vote.
  *
- * <p>Nothing is lost by this and nothing is added: the log is afterwards what it was before the
- * damage, so nobody has to know of it.
+ * <p>The new file is written as {@code .unverified}, verified, renamed to {@code .repair}, and then
+ * takes the place of the old one, which is quarantined. Call {@link #finishInterrupted} first to
+ * clean up after a crash between these steps.
  *
- * <p>Threads: one, and nobody has the log open. Durability: a crash at any point leaves the old
- * file, or the new one, or, between two renames, neither under its name; {@link #finishInterrupted}
- * puts that right and comes before anything else. Memory: one batch.
+ * <p>Not thread-safe. The log must be closed.
  */
 public final class SegmentRepair {
 
-  /** Entries that cannot be read. Ends are exclusive. */
+  private static final String UNVERIFIED = ".unverified";
+  private static final String VERIFIED = ".repair";
+  private static final int COPY_BYTES = 256 * 1024;
+
+  /** A range of unreadable entries. Ends are exclusive. */
   public record Gap(long firstIndex, long nextIndex, long firstOffset, long nextOffset) {
+
+    static Gap between(SegmentName from, SegmentName to) {
+      return new Gap(from.firstIndex(), to.firstIndex(), from.baseOffset(), to.baseOffset());
+    }
+
     @Override
     public String toString() {
       return "entries " + firstIndex + " to " + (nextIndex - 1);
@@ -48,156 +54,135 @@ public final class SegmentRepair {
   }
 
   /**
-   * What was found of a segment.
+   * Describes how to restore one segment.
    *
-   * @param header as it is or has to be, null if it cannot be told
-   * @param gaps ascending; empty if every entry is there that can be missed
-   * @param witnessIndex an entry behind all gaps that can be read; 0 = there is none
-   * @param witnessTerm its term: a log that has an entry of the same index and term has the same
-   *     entries before it (Raft, Log Matching)
-   * @param open it is the newest and may have been written to: what stands behind its last readable
-   *     batch is left as it is, for the start of the log to judge
+   * @param header the stored or reconstructed header, or null if it is unknown
+   * @param gaps the entries to fetch, ascending
+   * @param end the index and offset after the segment's last entry
+   * @param witnessIndex a readable entry after all gaps, or 0. A log with the same term at this
+   *     index has the same earlier entries (Log Matching, Raft section 5.3).
+   * @param open whether this is the active segment, whose tail is left for log recovery to judge
    */
   public record Plan(
       SegmentReport report,
       SegmentHeader header,
       List<Gap> gaps,
-      long nextIndex,
-      long nextOffset,
+      SegmentName end,
       long witnessIndex,
       long witnessTerm,
       boolean open) {
 
-    public Plan {
-      gaps = List.copyOf(gaps);
+    public long nextIndex() {
+      return end.firstIndex();
+    }
+
+    public long nextOffset() {
+      return end.baseOffset();
     }
 
     public boolean isIntact() {
       return gaps.isEmpty() && report.corrupt().isEmpty();
     }
 
-    /** Whether writing it anew makes it better. */
+    /** Returns whether rewriting the segment would fix anything. */
     public boolean isRepairable() {
       if (open && report.valid().isEmpty()) {
         return false;
       }
-      return !gaps.isEmpty() || report.corrupt().stream().anyMatch(each -> !isBehind(each));
+      return !gaps.isEmpty() || !report.corrupt().stream().allMatch(this::isInTail);
     }
 
-    boolean isBehind(CorruptRange range) {
-      return open && range.position() > 0 && range.index() >= nextIndex;
+    private boolean isInTail(CorruptRange range) {
+      return open && range.position() > 0 && range.index() >= nextIndex();
     }
   }
 
-  /** Where missing entries come from. */
+  /** Supplies the entries of the gaps. */
   public interface EntrySource {
 
-    /** The batch of an entry as the log stores it, its own checksum verified. */
+    /** Returns the stored form of an entry, with its checksum verified. */
     ByteBuffer batch(long index) throws IOException, InterruptedException;
   }
 
+  private final LogInspector inspector;
   private final Disk disk;
   private final Path directory;
-  private final LogIdentity identity;
-  private final SegmentVerifier verifier;
-  private final SegmentRewriter rewrite;
+  private final long segmentBytes;
 
-  /**
-   * @param segmentBytes a file that is gone is written in segments of this size
-   */
-  public SegmentRepair(
-      Disk disk,
-      Path directory,
-      LogIdentity identity,
-      LogListener listener,
-      Throttler throttler,
-      long segmentBytes) {
-    this.disk = disk;
-    this.directory = directory;
-    this.identity = identity;
-    this.verifier = new SegmentVerifier(disk, throttler, listener::logTimeOf);
-    this.rewrite = new SegmentRewriter(disk, directory, verifier, listener, segmentBytes);
+  /** Missing files are restored as segments of up to {@code segmentBytes}. */
+  public SegmentRepair(LogInspector inspector, long segmentBytes) {
+    this.inspector = inspector;
+    this.disk = inspector.disk();
+    this.directory = inspector.directory();
+    this.segmentBytes = segmentBytes;
   }
 
-  /** Brings a replacement to its end that a crash interrupted. */
+  /** Completes or rolls back a replacement that a crash interrupted. */
   public void finishInterrupted() throws IOException {
-    rewrite.finishInterrupted();
-  }
-
-  /** First indexes of all segments, ascending. */
-  public List<Long> segments() throws IOException {
-    return names().stream().map(SegmentName::firstIndex).toList();
-  }
-
-  private List<SegmentName> names() throws IOException {
-    List<SegmentName> names = new ArrayList<>();
+    if (!disk.exists(directory)) {
+      return;
+    }
     for (Path file : disk.list(directory)) {
-      SegmentName name = SegmentName.parse(file);
-      if (name != null && SegmentName.isLog(file)) {
-        names.add(name);
+      String name = file.getFileName().toString();
+      if (name.endsWith(UNVERIFIED) || name.endsWith(VERIFIED)) {
+        Path target = file.resolveSibling(name.substring(0, name.lastIndexOf('.')));
+        if (name.endsWith(VERIFIED) && !disk.exists(target)) {
+          disk.rename(file, target);
+        } else {
+          disk.delete(file);
+        }
+        disk.syncDirectory(directory);
       }
     }
-    names.sort(
-        Comparator.comparingLong(SegmentName::firstIndex)
-            .thenComparingLong(SegmentName::baseOffset));
-    return names;
+  }
+
+  /** Returns the first index of each segment, ascending. */
+  public List<Long> segments() throws IOException {
+    return inspector.segments().stream().map(SegmentName::firstIndex).toList();
   }
 
   /**
-   * Reads the segment that has to hold an entry.
+   * Verifies the segment that should contain an entry and plans its repair.
    *
-   * @return null if no segment can
-   * @throws LogFormatException the file belongs to another log or to a newer version
+   * @return null if the entry precedes all segments
+   * @throws LogFormatException if a file belongs to another log or a newer version
    */
   public Plan plan(long index) throws IOException {
-    List<SegmentName> names = names();
-    int at = names.size() - 1;
-    while (at >= 0 && names.get(at).firstIndex() > index) {
-      at--;
-    }
+    List<SegmentName> names = inspector.segments();
+    int at = LogInspector.floor(names, index);
     if (at < 0) {
       return null;
     }
-    SegmentName name = names.get(at);
     SegmentName next = at + 1 < names.size() ? names.get(at + 1) : null;
-    SegmentMetadata.inspect(disk, directory, name, identity);
-    SegmentReport report = verifier.verify(name.log(directory), SegmentVerifier.Patience.NONE);
+    SegmentReport report = inspector.verify(names.get(at));
     SegmentFooter footer = report.footer();
     if (next != null && footer != null && footer.lastIndex() < index) {
-      return missing(
-          new SegmentName(footer.nextOffset(), footer.lastIndex() + 1), footer.lastLogTime(), next);
+      return planMissing(footer.nextSegment(), footer.lastLogTime(), next);
     }
-    SegmentHeader header =
-        report.header() != null
-            ? report.header()
-            : headOf(name, at == 0 ? null : names.get(at - 1));
-    return next == null && report.footer() == null
-        ? newest(report, header)
-        : closed(report, header, next);
+    SegmentHeader header = report.header() != null ? report.header() : reconstructHeader(names, at);
+    return next == null && footer == null
+        ? planActive(report, header)
+        : planClosed(report, header, next);
   }
 
   /**
-   * What is gone in front of all segments, if the log began earlier.
-   *
-   * @param begin of the log, as it was or as it is at another replica
-   * @return null if there is no segment, or the first one begins there or before
+   * Plans to restore the entries from {@code start} to the first segment. Null if there are none.
    */
-  public Plan planMissingPrefix(SegmentName begin) throws IOException {
-    List<SegmentName> names = names();
-    if (names.isEmpty() || names.get(0).firstIndex() <= begin.firstIndex()) {
+  public Plan planMissingPrefix(SegmentName start) throws IOException {
+    List<SegmentName> names = inspector.segments();
+    if (names.isEmpty() || names.get(0).firstIndex() <= start.firstIndex()) {
       return null;
     }
-    if (begin.firstIndex() == 1) {
-      return missing(begin, -1, names.get(0));
+    if (start.firstIndex() == 1) {
+      return planMissing(start, -1, names.get(0));
     }
-    SegmentHeader next = SegmentMetadata.inspect(disk, directory, names.get(0), identity).header();
-    // Later than it was at the begin, perhaps: then no record is taken for older than it is.
-    return next == null ? null : missing(begin, next.logTime(), names.get(0));
+    // The next segment's log time may be too late, which only delays retention.
+    SegmentHeader next = inspector.metadata(names.get(0)).start().header();
+    return next == null ? null : planMissing(start, next.logTime(), names.get(0));
   }
 
-  /** The file in front of another is gone, or several are. */
-  private Plan missing(SegmentName name, long logTime, SegmentName next) throws IOException {
-    SegmentReport nothing =
+  private Plan planMissing(SegmentName name, long logTime, SegmentName next) throws IOException {
+    SegmentReport empty =
         new SegmentReport(
             name.log(directory),
             0,
@@ -209,142 +194,228 @@ public final class SegmentRepair {
             List.of(),
             List.of(),
             EpochTable.EMPTY,
-            new SegmentReport.Sums(0, 0, 0, 0, -1, -1, -1, -1),
             null,
-            false,
             null);
-    return closed(nothing, new SegmentHeader(identity, name, logTime), next);
+    return planClosed(empty, new SegmentHeader(inspector.identity(), name, logTime), next);
   }
 
-  /** The head that a segment was begun with; null if the log time in it is not known. */
-  private SegmentHeader headOf(SegmentName name, SegmentName before) throws IOException {
-    if (before == null) {
-      return name.firstIndex() == 1 ? new SegmentHeader(identity, name, -1) : null;
+  /** Returns null if the log time at the start of the segment is unknown. */
+  private SegmentHeader reconstructHeader(List<SegmentName> names, int at) throws IOException {
+    SegmentName name = names.get(at);
+    if (at == 0) {
+      return name.firstIndex() == 1 ? new SegmentHeader(inspector.identity(), name, -1) : null;
     }
-    SegmentFooter.At end = SegmentMetadata.inspect(disk, directory, before, identity).end();
-    return end == null ? null : new SegmentHeader(identity, name, end.footer().lastLogTime());
+    SegmentFooter.At previous = inspector.metadata(names.get(at - 1)).end();
+    return previous == null
+        ? null
+        : new SegmentHeader(inspector.identity(), name, previous.footer().lastLogTime());
   }
 
-  private Plan closed(SegmentReport report, SegmentHeader header, SegmentName next)
+  private Plan planClosed(SegmentReport report, SegmentHeader header, SegmentName next)
       throws IOException {
     SegmentFooter footer = report.footer();
-    // Where the next file is gone, the footer alone says where this one ends.
-    boolean byFoot = next == null || footer != null && footer.lastIndex() + 1 < next.firstIndex();
-    long nextIndex = byFoot ? footer.lastIndex() + 1 : next.firstIndex();
-    long nextOffset = byFoot ? footer.nextOffset() : next.baseOffset();
-    List<Gap> gaps = gaps(report, nextIndex, nextOffset);
-    long witness = 0;
-    long term = 0;
+    boolean nextIsMissing =
+        next == null || footer != null && footer.lastIndex() + 1 < next.firstIndex();
+    SegmentName end = nextIsMissing ? footer.nextSegment() : next;
+    List<Gap> gaps = gaps(report, end);
     if (!gaps.isEmpty()) {
-      term = next == null ? 0 : firstTerm(next);
-      witness = term == 0 ? 0 : next.firstIndex();
-      ValidRange behind = rangeBehind(report, gaps.get(gaps.size() - 1));
-      if (witness == 0 && behind != null) {
-        witness = behind.firstIndex();
-        term = report.epochs().termAt(witness);
+      long nextTerm = next == null ? 0 : firstTerm(next);
+      if (nextTerm != 0) {
+        return new Plan(report, header, gaps, end, next.firstIndex(), nextTerm, false);
+      }
+      for (ValidRange range : report.valid()) {
+        long witness = range.firstIndex();
+        if (witness >= gaps.get(gaps.size() - 1).nextIndex()) {
+          return new Plan(
+              report, header, gaps, end, witness, report.epochs().termAt(witness), false);
+        }
       }
     }
-    return new Plan(report, header, gaps, nextIndex, nextOffset, witness, term, false);
+    return new Plan(report, header, gaps, end, 0, 0, false);
   }
 
-  /** Behind its last readable batch nobody knows what has to be there. */
-  private static Plan newest(SegmentReport report, SegmentHeader header) {
-    List<ValidRange> valid = report.valid();
-    if (valid.isEmpty()) {
-      SegmentName name = report.name();
-      return new Plan(report, header, List.of(), name.firstIndex(), name.baseOffset(), 0, 0, true);
+  /** The true end of the active segment is unknown, so the plan stops at its last valid entry. */
+  private static Plan planActive(SegmentReport report, SegmentHeader header) {
+    if (report.valid().isEmpty()) {
+      return new Plan(report, header, List.of(), report.name(), 0, 0, true);
     }
-    ValidRange last = valid.get(valid.size() - 1);
-    List<Gap> gaps = gaps(report, last.nextIndex(), last.nextOffset());
-    return new Plan(
-        report,
-        header,
-        gaps,
-        last.nextIndex(),
-        last.nextOffset(),
-        last.firstIndex(),
-        report.epochs().termAt(last.firstIndex()),
-        true);
+    ValidRange last = report.valid().get(report.valid().size() - 1);
+    SegmentName end = new SegmentName(last.nextOffset(), last.nextIndex());
+    long term = report.epochs().termAt(last.firstIndex());
+    return new Plan(report, header, gaps(report, end), end, last.firstIndex(), term, true);
   }
 
-  private static ValidRange rangeBehind(SegmentReport report, Gap gap) {
-    return report.valid().stream()
-        .filter(range -> range.firstIndex() >= gap.nextIndex())
-        .findFirst()
-        .orElse(null);
-  }
-
-  /** Term of the first entry of a segment, 0 if it cannot be read. */
+  /** Returns the term of a segment's first entry, or 0 if it is unreadable. */
   private long firstTerm(SegmentName name) throws IOException {
-    SegmentMetadata.inspect(disk, directory, name, identity);
-    try (SegmentReader walk =
-        SegmentReader.open(
-            disk, name.log(directory), SegmentReading.whole(bytes -> {}, batch -> -1))) {
-      StoredBatch batch = walk.next();
-      while (batch != null && batch.kind() == StoredBatch.Kind.HEADER) {
-        batch = walk.next();
-      }
-      return batch == null || batch.kind() != StoredBatch.Kind.ENTRY ? 0 : batch.term();
+    inspector.metadata(name); // Checks the identity.
+    try (SegmentReader reader = inspector.open(name)) {
+      reader.next(); // Skips the header.
+      StoredBatch batch = reader.next();
+      return batch != null && batch.kind() == StoredBatch.Kind.ENTRY ? batch.term() : 0;
     }
   }
 
-  private static List<Gap> gaps(SegmentReport report, long nextIndex, long nextOffset) {
+  private static List<Gap> gaps(SegmentReport report, SegmentName end) {
     List<Gap> gaps = new ArrayList<>();
-    long index = report.name().firstIndex();
-    long offset = report.name().baseOffset();
+    SegmentName from = report.name();
     for (ValidRange range : report.valid()) {
-      if (range.firstIndex() < index || range.nextIndex() > nextIndex) {
-        // What was read contradicts itself or the segment behind: none of it is believed.
-        return List.of(
-            new Gap(report.name().firstIndex(), nextIndex, report.name().baseOffset(), nextOffset));
+      if (range.firstIndex() < from.firstIndex() || range.nextIndex() > end.firstIndex()) {
+        // The ranges overlap each other or the next segment, so none can be trusted.
+        return List.of(Gap.between(report.name(), end));
       }
-      if (range.firstIndex() > index) {
-        gaps.add(new Gap(index, range.firstIndex(), offset, range.firstOffset()));
+      if (range.firstIndex() > from.firstIndex()) {
+        gaps.add(Gap.between(from, new SegmentName(range.firstOffset(), range.firstIndex())));
       }
-      index = range.nextIndex();
-      offset = range.nextOffset();
+      from = new SegmentName(range.nextOffset(), range.nextIndex());
     }
-    if (index < nextIndex) {
-      gaps.add(new Gap(index, nextIndex, offset, nextOffset));
+    if (from.firstIndex() < end.firstIndex()) {
+      gaps.add(Gap.between(from, end));
     }
     return gaps;
   }
 
-  /** All entries of a segment as one gap: when those that were believed do not fit together. */
+  /** Returns a plan that fetches every entry, for when the original plan fails verification. */
   public static Plan refetchAll(Plan plan) {
-    SegmentName name = plan.report().name();
-    Gap all = new Gap(name.firstIndex(), plan.nextIndex(), name.baseOffset(), plan.nextOffset());
-    return new Plan(
-        plan.report(),
-        plan.header(),
-        List.of(all),
-        plan.nextIndex(),
-        plan.nextOffset(),
-        plan.witnessIndex() >= plan.nextIndex() ? plan.witnessIndex() : 0,
-        plan.witnessTerm(),
-        plan.open());
+    List<Gap> all = List.of(Gap.between(plan.report.name(), plan.end));
+    long witness = plan.witnessIndex >= plan.nextIndex() ? plan.witnessIndex : 0;
+    return new Plan(plan.report, plan.header, all, plan.end, witness, plan.witnessTerm, plan.open);
   }
 
-  /** As if the segment ended before an entry: for somebody who gives up what follows. */
+  /** Returns a plan that ends the segment before a gap whose loss an operator has accepted. */
   public static Plan endingBefore(Plan plan, Gap lost) {
+    List<Gap> gaps = plan.gaps.stream().filter(gap -> gap.nextIndex <= lost.firstIndex).toList();
+    SegmentName end = new SegmentName(lost.firstOffset, lost.firstIndex);
     return new Plan(
-        plan.report(),
-        plan.header(),
-        plan.gaps().stream().filter(gap -> gap.nextIndex() <= lost.firstIndex()).toList(),
-        lost.firstIndex(),
-        lost.firstOffset(),
-        plan.witnessIndex(),
-        plan.witnessTerm(),
-        false);
+        plan.report, plan.header, gaps, end, plan.witnessIndex, plan.witnessTerm, false);
   }
 
   /**
-   * Writes the segment anew and puts it in the place of the old one. Of files that are gone one is
-   * written, as large as a segment gets; the next look finds the rest.
+   * Writes, verifies and installs the segment. If several files are missing, each call restores
+   * one.
    *
-   * @return null, or why the result is not what the segment was; then nothing was changed
+   * @return null on success, otherwise why verification failed; the log is then unchanged
    */
-  public String rebuild(Plan plan, EntrySource missing) throws IOException, InterruptedException {
-    return rewrite.rebuild(plan, missing);
+  public String rebuild(Plan plan, EntrySource source) throws IOException, InterruptedException {
+    Path log = plan.report.log();
+    Path unverified = log.resolveSibling(log.getFileName() + UNVERIFIED);
+    try {
+      SegmentFooter footer;
+      try (DiskFile target = disk.open(unverified, true)) {
+        target.truncate(0);
+        append(target, plan.header.encode());
+        footer = disk.exists(log) ? merge(plan, source, target) : recreate(plan, source, target);
+        if (footer != null) {
+          append(target, footer.encode());
+        }
+        target.sync();
+      }
+      String problem =
+          problemWith(
+              SegmentVerifier.verify(disk, unverified, inspector.throttler()), plan, footer);
+      if (problem == null) {
+        install(plan.report.name(), unverified);
+      }
+      return problem;
+    } finally {
+      disk.deleteIfExists(unverified); // Frees the space, in case the disk filled up.
+    }
+  }
+
+  /**
+   * Writes the old file's valid ranges and the fetched gaps. Returns the footer to keep, or null.
+   */
+  private SegmentFooter merge(Plan plan, EntrySource source, DiskFile target)
+      throws IOException, InterruptedException {
+    SegmentReport report = plan.report;
+    boolean refetchAll = plan.gaps.contains(Gap.between(report.name(), plan.end));
+    try (DiskFile old = disk.open(report.log(), false)) {
+      long index = report.name().firstIndex();
+      for (ValidRange range : report.valid()) {
+        if (!refetchAll && range.firstIndex() < plan.nextIndex()) {
+          fetch(source, index, range.firstIndex(), target);
+          copy(old, range.position(), range.endPosition(), target);
+          index = range.nextIndex();
+        }
+      }
+      fetch(source, index, plan.nextIndex(), target);
+      if (plan.open) {
+        copy(old, report.valid().get(report.valid().size() - 1).endPosition(), old.size(), target);
+      }
+    }
+    SegmentFooter footer = report.footer();
+    return footer != null && footer.lastIndex() < plan.nextIndex() ? footer : null;
+  }
+
+  /** Writes fetched entries until the gap is closed or the segment is full. Returns its footer. */
+  private SegmentFooter recreate(Plan plan, EntrySource source, DiskFile target)
+      throws IOException, InterruptedException {
+    SegmentName name = plan.report.name();
+    SegmentCursor cursor =
+        SegmentCursor.afterHeader(name, (int) target.size(), plan.header.logTime(), 0);
+    EpochTable epochs = EpochTable.EMPTY;
+    while (cursor.index() < plan.nextIndex()) {
+      ByteBuffer batch = source.batch(cursor.index());
+      if (cursor.index() > name.firstIndex() && target.size() + batch.remaining() > segmentBytes) {
+        break;
+      }
+      cursor.load(batch, batch.position());
+      epochs = epochs.with(cursor.headerTerm(), cursor.index(), cursor.offset());
+      cursor.advance(ControlBatch.logTimeOf(batch));
+      append(target, batch);
+    }
+    return cursor.footer(epochs, name);
+  }
+
+  private static void fetch(EntrySource source, long from, long to, DiskFile target)
+      throws IOException, InterruptedException {
+    for (long index = from; index < to; index++) {
+      append(target, source.batch(index));
+    }
+  }
+
+  private static void copy(DiskFile source, long from, long to, DiskFile target)
+      throws IOException {
+    ByteBuffer chunk = ByteBuffer.allocate((int) Math.min(COPY_BYTES, to - from));
+    for (long position = from; position < to; position += chunk.limit()) {
+      chunk.clear().limit((int) Math.min(chunk.capacity(), to - position));
+      if (!source.readFully(chunk, position)) {
+        throw new SegmentTruncatedException();
+      }
+      append(target, chunk.flip());
+    }
+  }
+
+  private static void append(DiskFile file, ByteBuffer bytes) throws IOException {
+    file.write(bytes.duplicate(), file.size());
+  }
+
+  private static String problemWith(SegmentReport result, Plan plan, SegmentFooter footer) {
+    for (CorruptRange range : result.corrupt()) {
+      if (!plan.isInTail(range)) {
+        return range.toString();
+      }
+    }
+    if (footer != null && !footer.equals(result.footer())) {
+      return "the rebuilt segment has footer " + result.footer() + ", expected " + footer;
+    }
+    boolean moreFilesMissing = footer != null && footer.lastIndex() + 1 < plan.nextIndex();
+    SegmentName end = new SegmentName(result.nextOffset(), result.nextIndex());
+    return moreFilesMissing || end.equals(plan.end)
+        ? null
+        : "the rebuilt segment ends at " + end + ", expected " + plan.end;
+  }
+
+  private void install(SegmentName name, Path file) throws IOException {
+    Path log = name.log(directory);
+    Path verified = log.resolveSibling(log.getFileName() + VERIFIED);
+    disk.rename(file, verified);
+    disk.syncDirectory(directory);
+    if (disk.exists(log)) {
+      new Quarantine(disk, directory).move(log);
+    } else {
+      disk.deleteIfExists(name.index(directory)); // The lost file may have ended at another entry.
+    }
+    disk.rename(verified, log);
+    disk.syncDirectory(directory);
   }
 }

@@ -2,7 +2,7 @@ package io.millrace.broker.log.segment;
 
 import java.io.IOException;
 
-/** An index that is missing, damaged or not of its segment: it is made again from the segment. */
+/** A segment's index is missing or wrong. The log rebuilds it and retries the lookup. */
 public final class CorruptIndexException extends IOException {
 
   private static final long serialVersionUID = 1;
@@ -10,7 +10,7 @@ public final class CorruptIndexException extends IOException {
   private final transient LogSegment segment;
 
   public CorruptIndexException(LogSegment segment, String reason) {
-    super(reason);
+    super("Corrupt index " + segment.index().file().path() + ": " + reason);
     this.segment = segment;
   }
 

@@ -3,7 +3,8 @@ package io.millrace.broker.log.segment;
 import java.util.Arrays;
 
 /**
- * Where each term begins. Immutable: a new term makes a new table, which happens once per election.
+ * The first index and offset of each Raft term in a log, like Kafka's leader epoch cache (KIP-101).
+ * Immutable.
  */
 public final class EpochTable {
 
@@ -19,15 +20,14 @@ public final class EpochTable {
     this.firstOffsets = firstOffsets;
   }
 
-  /** A table of terms and the indexes where they begin, both ascending, without offsets. */
+  /** Creates a table without offsets. Both arrays are ascending and have the same length. */
   public static EpochTable of(long[] terms, long[] firstIndexes) {
     return new EpochTable(terms.clone(), firstIndexes.clone(), new long[terms.length]);
   }
 
   /**
-   * The last index from {@code first} to {@code last} at which both tables name the same term;
-   * {@code first - 1} if there is none. Two logs that agree there agree on all before it (Raft, Log
-   * Matching).
+   * Returns the last index in {@code [first, last]} that has the same term in both tables, or
+   * {@code first - 1}. The logs are identical up to that index (Log Matching, Raft section 5.3).
    */
   public long lastMatchingIndex(EpochTable other, long first, long last) {
     long index = last;
@@ -37,7 +37,6 @@ public final class EpochTable {
     return Math.max(index, first - 1);
   }
 
-  /** Where the term of an entry begins; 0 before the first. */
   private long termStartAt(long index) {
     int i = floor(firstIndexes, index);
     return i < 0 ? 0 : firstIndexes[i];
@@ -51,22 +50,22 @@ public final class EpochTable {
     return terms[i];
   }
 
-  /** Index of the term's first entry. */
+  /** Returns the index of the first entry of the i-th term. */
   public long firstIndex(int i) {
     return firstIndexes[i];
   }
 
-  /** Offset of the first record at or after the term's first entry. */
+  /** Returns the offset of the first record in or after the i-th term. */
   public long firstOffset(int i) {
     return firstOffsets[i];
   }
 
-  /** 0 if there is none. */
+  /** Returns the highest term, or 0 if the table is empty. */
   public long lastTerm() {
     return terms.length == 0 ? 0 : terms[terms.length - 1];
   }
 
-  /** With the entry of a term at an index; the same table if the term has begun already. */
+  /** Returns a table that covers an appended entry, which is this table unless the term is new. */
   public EpochTable with(long term, long index, long offset) {
     int size = terms.length;
     if (size > 0 && terms[size - 1] >= term) {
@@ -89,7 +88,7 @@ public final class EpochTable {
     return all;
   }
 
-  /** Without the terms that begin behind an index. */
+  /** Returns the table without the terms that start after an index. */
   public EpochTable upTo(long lastIndex) {
     int keep = floor(firstIndexes, lastIndex) + 1;
     return keep == terms.length
@@ -100,7 +99,7 @@ public final class EpochTable {
             Arrays.copyOf(firstOffsets, keep));
   }
 
-  /** The terms of the entries from an index on, as if the log began there. */
+  /** Returns the table of a log that starts at the given index and offset. */
   public EpochTable from(long index, long offset) {
     EpochTable part = EMPTY;
     for (int i = 0; i < terms.length; i++) {
@@ -114,25 +113,25 @@ public final class EpochTable {
     return part;
   }
 
-  /** Term of the entry at an index; 0 before the first. */
+  /** Returns the term of an entry, or 0 if it precedes the table. */
   public long termAt(long index) {
     int i = floor(firstIndexes, index);
     return i < 0 ? 0 : terms[i];
   }
 
-  /** Term of the record at an offset; 0 before the first. */
+  /** Returns the term of a record, or 0 if it precedes the table. */
   public long termOfOffset(long offset) {
     int i = floor(firstOffsets, offset);
     return i < 0 ? 0 : terms[i];
   }
 
-  /** First offset of the terms above the given one, {@code logEnd} if there is none. */
+  /** Returns the first offset of any later term, or else {@code logEndOffset}. */
   public long endOffsetOfTerm(long term, long logEndOffset) {
     int i = floor(terms, term);
     return i + 1 < terms.length ? firstOffsets[i + 1] : logEndOffset;
   }
 
-  /** The last position whose value is at most {@code key}, -1 if none. */
+  /** Returns the last position whose value is at most {@code key}, or -1. */
   private static int floor(long[] ascending, long key) {
     int low = 0;
     int high = ascending.length;

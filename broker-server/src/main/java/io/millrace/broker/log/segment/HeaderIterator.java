@@ -1,25 +1,23 @@
 package io.millrace.broker.log.segment;
 
-import io.millrace.broker.io.DiskFile;
 import io.millrace.protocol.batch.BatchHeader;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * Goes from header to header through a part of a segment that is known to be whole.
+ * Iterates over the batch headers of an open log, reading a batch's body only on request. An
+ * invalid header causes a {@link CorruptLogException}.
  *
- * <p>Threads: one, which keeps the segment from being cut meanwhile. Errors: a header that cannot
- * stand there is {@link CorruptLogException}.
+ * <p>Not thread-safe. The caller must prevent truncation while iterating.
  */
 public final class HeaderIterator {
 
-  /** One read covers the batches up to the next index entry. */
+  /** One read covers all headers up to the next index entry. */
   private static final int READ_BYTES = SegmentCursor.INDEX_INTERVAL_BYTES + BatchHeader.SIZE;
 
   private final LogSegment segment;
-  private final DiskFile file;
   private final int end;
-  private ByteBuffer buffer = ByteBuffer.allocate(0);
+  private final ByteBuffer buffer;
   private int bufferStart;
   private int at;
 
@@ -30,29 +28,28 @@ public final class HeaderIterator {
   private int size;
 
   /**
-   * In front of the batch at {@code position}, which is the entry {@code index}.
+   * Starts before the batch at {@code position}, which has the given Raft index and base offset.
    *
-   * @param trusted false if these come from an index entry: a first batch that does not match means
-   *     that the index is wrong, {@link CorruptIndexException}
+   * @param trusted false if the start comes from the index; a mismatch in the first batch then
+   *     causes a {@link CorruptIndexException}
    */
   public HeaderIterator(
-      LogSegment segment,
-      DiskFile file,
-      int position,
-      int end,
-      long index,
-      long offset,
-      boolean trusted) {
+      LogSegment segment, int position, int end, long index, long offset, boolean trusted) {
     this.segment = segment;
-    this.file = file;
     this.end = end;
     this.trusted = trusted;
     this.position = position;
     this.index = index;
     this.offset = offset;
+    this.buffer = ByteBuffer.allocate(Math.max(0, Math.min(READ_BYTES, end - position))).limit(0);
   }
 
-  /** At the next batch; false at the end. */
+  /** Starts at an index entry. */
+  public HeaderIterator(LogSegment segment, IndexEntry start, int end) {
+    this(segment, start.position(), end, start.index(), start.offset(), false);
+  }
+
+  /** Moves to the next batch. Returns false at the end. */
   public boolean next() throws IOException {
     if (size > 0) {
       offset = nextOffset();
@@ -70,10 +67,9 @@ public final class HeaderIterator {
         || claimed > end - position
         || BatchHeader.baseOffset(buffer, at) != offset) {
       if (!trusted) {
-        throw new CorruptIndexException(
-            segment, "the index entry at " + position + " is no batch of " + segment);
+        throw new CorruptIndexException(segment, "no batch starts at position " + position);
       }
-      throw corrupt("no valid batch header for offset " + offset);
+      throw corruption("no valid batch header for offset " + offset);
     }
     size = (int) claimed;
     trusted = true;
@@ -81,25 +77,20 @@ public final class HeaderIterator {
   }
 
   private void load() throws IOException {
+    if (position - bufferStart + BatchHeader.SIZE > buffer.limit()) {
+      buffer.clear().limit(Math.min(READ_BYTES, end - position));
+      if (buffer.limit() < BatchHeader.SIZE || !segment.log().readFully(buffer, position)) {
+        throw corruption("incomplete batch");
+      }
+      bufferStart = position;
+    }
     at = position - bufferStart;
-    if (at >= 0 && at + BatchHeader.SIZE <= buffer.limit()) {
-      return;
-    }
-    int wanted = Math.min(READ_BYTES, end - position);
-    if (buffer.capacity() < wanted) {
-      buffer = ByteBuffer.allocate(wanted);
-    }
-    buffer.clear().limit(wanted);
-    if (wanted < BatchHeader.SIZE || !file.readFully(buffer, position)) {
-      throw corrupt("the file ends inside a batch");
-    }
-    bufferStart = position;
-    at = 0;
   }
 
-  public CorruptLogException corrupt(String reason) {
+  /** Returns an exception that reports the current batch as corrupt. */
+  public CorruptLogException corruption(String reason) {
     return new CorruptLogException(
-        segment.log().path(), index, index, false, reason + " at position " + position);
+        segment.log().path(), index, reason + " at position " + position);
   }
 
   public int position() {
@@ -114,7 +105,7 @@ public final class HeaderIterator {
     return index;
   }
 
-  /** Offset of the first record at or behind the batch. */
+  /** Returns the offset of the first record in or after the current batch. */
   public long offset() {
     return offset;
   }
@@ -135,17 +126,15 @@ public final class HeaderIterator {
     return BatchHeader.maxTimestamp(buffer, at);
   }
 
-  /** The whole batch, with its checksum verified. */
+  /** Reads the current batch and verifies its checksum. */
   public ByteBuffer readBatch() throws IOException {
-    ByteBuffer batch = ByteBuffer.allocate(size);
-    int inBuffer = Math.min(size, buffer.limit() - at);
-    batch.put(0, buffer, at, inBuffer);
-    if (inBuffer < size && !file.readFully(batch.position(inBuffer), position + (long) inBuffer)) {
-      throw corrupt("the file ends inside a batch");
+    int buffered = Math.min(size, buffer.limit() - at);
+    ByteBuffer batch = ByteBuffer.allocate(size).put(0, buffer, at, buffered).position(buffered);
+    if (batch.hasRemaining() && !segment.log().readFully(batch, position + (long) buffered)) {
+      throw corruption("incomplete batch");
     }
-    batch.clear();
-    if (!BatchHeader.isIntact(batch, 0)) {
-      throw corrupt("the checksum of the batch does not match");
+    if (!BatchHeader.isIntact(batch.clear(), 0)) {
+      throw corruption("the checksum does not match");
     }
     return batch;
   }

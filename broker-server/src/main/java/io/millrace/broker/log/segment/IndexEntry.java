@@ -4,27 +4,24 @@ import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
 
 /**
- * One entry of a segment index: all that is known in front of one batch, enough to go on from there
- * without what lies before.
+ * The state of a segment just before one batch. A scan can start here without reading anything
+ * earlier.
  *
  * <pre>
  * offset size
  * 0      8    Raft index of the batch
- * 8      8    offset of the first record at or behind the batch
- * 16     8    largest record timestamp before it in the segment, -1 = none
- * 24     8    log time in force there, -1 = none
- * 32     8    first log time of the segment, -1 = none yet
- * 40     4    position of the batch in the file
- * 44     4    bytes of record batches before it in the segment
+ * 8      8    offset of the first record in or after the batch
+ * 16     8    largest record timestamp so far in the segment, -1 = none
+ * 24     8    current log time, -1 = none
+ * 32     8    first log time of the segment, -1 = none
+ * 40     4    file position of the batch
+ * 44     4    bytes of record batches so far in the segment
  * 48     4    term of the batch
- * 52     4    CRC chain of the batches before it
+ * 52     4    CRC chain of the preceding batch headers
  * 56     1    kind: 1 = record batches follow, 2 = control batches follow, 3 = end of the segment
  * 57     3    zero
- * 60     4    CRC-32C of the bytes before
+ * 60     4    CRC-32C of the preceding bytes
  * </pre>
- *
- * In front of every change between records and control batches, and of every new term, stands an
- * entry.
  */
 public record IndexEntry(
     long index,
@@ -40,17 +37,17 @@ public record IndexEntry(
 
   public static final int BYTES = 64;
 
-  static final byte RECORDS = 1;
+  public static final byte RECORDS = 1;
   public static final byte CONTROL = 2;
   public static final byte END = 3;
 
-  /** Fields that ascend over the entries of a segment and can be searched. */
-  public static final int INDEX_FIELD = 0;
-
-  public static final int OFFSET_FIELD = 8;
-  public static final int MAX_TIMESTAMP_FIELD = 16;
-
   private static final int CRC_FIELD = 60;
+
+  /** Returns the end of a segment that has no entries yet. */
+  public static IndexEntry endOfEmpty(SegmentName name, int headerBytes, long logTime, int term) {
+    return new IndexEntry(
+        name.firstIndex(), name.baseOffset(), -1, logTime, logTime, headerBytes, 0, term, 0, END);
+  }
 
   public boolean isRecords() {
     return kind == RECORDS;
@@ -64,23 +61,24 @@ public record IndexEntry(
     target.putInt(Crc32c.of(target, start, CRC_FIELD));
   }
 
-  public static boolean isIntact(ByteBuffer source, int at) {
-    return source.getInt(at + CRC_FIELD) == Crc32c.of(source, at, CRC_FIELD)
-        && source.get(at + 56) >= RECORDS
-        && source.get(at + 56) <= END;
-  }
-
+  /** Decodes the entry at an absolute position. Returns null if it is corrupt. */
   public static IndexEntry read(ByteBuffer source, int at) {
+    byte kind = source.get(at + 56);
+    if (source.getInt(at + CRC_FIELD) != Crc32c.of(source, at, CRC_FIELD)
+        || kind < RECORDS
+        || kind > END) {
+      return null;
+    }
     return new IndexEntry(
-        source.getLong(at + INDEX_FIELD),
-        source.getLong(at + OFFSET_FIELD),
-        source.getLong(at + MAX_TIMESTAMP_FIELD),
+        source.getLong(at),
+        source.getLong(at + 8),
+        source.getLong(at + 16),
         source.getLong(at + 24),
         source.getLong(at + 32),
         source.getInt(at + 40),
         source.getInt(at + 44),
         source.getInt(at + 48),
         source.getInt(at + 52),
-        source.get(at + 56));
+        kind);
   }
 }

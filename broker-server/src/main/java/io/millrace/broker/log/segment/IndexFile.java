@@ -2,128 +2,177 @@ package io.millrace.broker.log.segment;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.protocol.batch.Crc32c;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 
 /**
- * An index file as it is, for whoever checks it or uses it without a {@link LogSegment}. Believes
- * nothing: an entry is given only if its own checksum is right.
+ * The format of an index file, and a reader that tolerates a missing or corrupt one. Not
+ * thread-safe.
  *
- * <p>Owns: the open file. Threads: one. Memory: one buffer.
+ * <pre>
+ * offset size
+ * 0      4    magic "MRIX"
+ * 4      2    format version, 1
+ * 6      2    zero
+ * 8      8    first Raft index of the segment
+ * 16     8    base offset of the segment
+ * 24     4    CRC-32C of the preceding bytes
+ * 64     36   {@link RecoveryPointSlot} 0
+ * 128    36   {@link RecoveryPointSlot} 1
+ * 256    n*64 {@link IndexEntry}
+ * </pre>
  */
 public final class IndexFile implements Closeable {
 
-  private static final int CHUNK_ENTRIES = 256;
+  public static final int ENTRIES_OFFSET = 256;
+
+  private static final int MAGIC = 0x4D524958;
+  private static final short VERSION = 1;
+  private static final int HEADER_BYTES = 28;
+  private static final int READ_AHEAD_ENTRIES = 256;
 
   private final DiskFile file;
-  private final String problem;
-  private final RecoveryPointSlot mark;
-  private final int count;
-  private final boolean endsBetweenEntries;
-  private final ByteBuffer chunk = ByteBuffer.allocate(CHUNK_ENTRIES * IndexEntry.BYTES);
+  private String problem;
+  private RecoveryPointSlot recoveryPoint;
+  private long entryBytes;
+  private List<IndexEntry> chunk = List.of();
   private int chunkStart;
-  private int chunkEntries;
 
-  private IndexFile(DiskFile file, String problem, RecoveryPointSlot mark, long entryBytes) {
+  /** Reads the header of an open file; null stands for a missing file. */
+  IndexFile(DiskFile file, SegmentName name) throws IOException {
     this.file = file;
-    this.problem = problem;
-    this.mark = mark;
-    this.count = (int) Math.min(entryBytes / IndexEntry.BYTES, Integer.MAX_VALUE);
-    this.endsBetweenEntries = entryBytes % IndexEntry.BYTES == 0;
+    ByteBuffer header = ByteBuffer.allocate(ENTRIES_OFFSET);
+    if (file == null) {
+      problem = "the file is missing";
+    } else if (!file.readFully(header, 0)
+        || !header.slice(0, HEADER_BYTES).equals(header(name).limit(HEADER_BYTES))) {
+      problem = "the header does not match the segment";
+    } else {
+      entryBytes = Math.max(0, file.size() - ENTRIES_OFFSET);
+      recoveryPoint =
+          RecoveryPointSlot.newer(
+              RecoveryPointSlot.decode(header, slotPosition(0)),
+              RecoveryPointSlot.decode(header, slotPosition(1)));
+    }
   }
 
-  /** Opens whatever is there; {@link #problem} says if it cannot be used. */
+  /** Opens an index. An unusable one has no entries and reports a {@link #problem}. */
   public static IndexFile open(Disk disk, Path path, SegmentName name) throws IOException {
     DiskFile file;
     try {
       file = disk.open(path, false);
     } catch (NoSuchFileException e) {
-      return new IndexFile(null, "it is missing", null, 0);
+      return new IndexFile(null, name);
     }
-    boolean opened = false;
     try {
-      ByteBuffer header = ByteBuffer.allocate(SegmentIndex.ENTRIES_OFFSET);
-      IndexFile index =
-          file.readFully(header, 0) && SegmentIndex.headerMatches(header, name)
-              ? new IndexFile(
-                  file,
-                  null,
-                  SegmentIndex.markIn(header),
-                  Math.max(0, file.size() - SegmentIndex.ENTRIES_OFFSET))
-              : new IndexFile(file, "it has no header of this segment's index", null, 0);
-      opened = true;
-      return index;
-    } finally {
-      if (!opened) {
-        file.close();
-      }
+      return new IndexFile(file, name);
+    } catch (IOException e) {
+      file.close();
+      throw e;
     }
   }
 
-  /** Why it cannot be used; null if it can. */
+  /** Returns the recovery point stored in a segment's index, or null. */
+  public static RecoveryPointSlot readRecoveryPoint(Disk disk, Path directory, SegmentName name)
+      throws IOException {
+    try (IndexFile index = open(disk, name.index(directory), name)) {
+      return index.recoveryPoint;
+    }
+  }
+
+  /**
+   * Deletes an index after durably clearing its recovery point. If power loss restored the file
+   * with its recovery point, the removed entries would be reported as corruption.
+   */
+  public static void delete(Disk disk, Path path) throws IOException {
+    try (DiskFile file = disk.open(path, false)) {
+      file.write(ByteBuffer.allocate(RecoveryPointSlot.BYTES), slotPosition(0));
+      file.write(ByteBuffer.allocate(RecoveryPointSlot.BYTES), slotPosition(1));
+      file.sync();
+    }
+    disk.delete(path);
+  }
+
+  /** Returns the content of an empty index. */
+  static ByteBuffer header(SegmentName name) {
+    ByteBuffer header = ByteBuffer.allocate(ENTRIES_OFFSET);
+    header.putInt(MAGIC).putShort(VERSION).putShort((short) 0);
+    header.putLong(name.firstIndex()).putLong(name.baseOffset());
+    return header.putInt(Crc32c.of(header, 0, header.position())).clear();
+  }
+
+  static int slotPosition(long sequence) {
+    return sequence % 2 == 0 ? 64 : 128;
+  }
+
+  static long entryPosition(int ordinal) {
+    return ENTRIES_OFFSET + (long) ordinal * IndexEntry.BYTES;
+  }
+
+  /** Reads {@code count} entries. Corrupt or missing ones are null. */
+  static List<IndexEntry> readEntries(DiskFile file, int from, int count) throws IOException {
+    ByteBuffer bytes = ByteBuffer.allocate(count * IndexEntry.BYTES);
+    file.readFully(bytes, entryPosition(from)); // Unread bytes stay zero, which is never valid.
+    List<IndexEntry> entries = new ArrayList<>(count);
+    for (int i = 0; i < count; i++) {
+      entries.add(IndexEntry.read(bytes, i * IndexEntry.BYTES));
+    }
+    return entries;
+  }
+
+  /** Returns why the file is unusable, or null. */
   public String problem() {
     return problem;
   }
 
-  /** The newer of the two sync marks; null if there is none. */
-  public RecoveryPointSlot mark() {
-    return mark;
+  /** Returns the newer of the two slots, or null if neither is valid. */
+  public RecoveryPointSlot recoveryPoint() {
+    return recoveryPoint;
   }
 
-  /** Entries that the file has room for, the end entry of a closed segment among them. */
+  /** Returns the number of entries, including corrupt ones and a partial one at the end. */
   public int count() {
-    return count;
+    return (int) ((entryBytes + IndexEntry.BYTES - 1) / IndexEntry.BYTES);
   }
 
-  /** False if half an entry stands behind the last one. */
-  public boolean endsBetweenEntries() {
-    return endsBetweenEntries;
-  }
-
-  /** An entry by its ordinal; null if it is damaged or not there. */
+  /** Returns an entry, or null if it is corrupt or out of range. */
   public IndexEntry entry(int ordinal) throws IOException {
-    if (ordinal < 0 || ordinal >= count) {
+    if (ordinal < 0 || ordinal >= entryBytes / IndexEntry.BYTES) {
       return null;
     }
-    if (ordinal < chunkStart || ordinal >= chunkStart + chunkEntries) {
+    if (ordinal < chunkStart || ordinal >= chunkStart + chunk.size()) {
+      chunk = readEntries(file, ordinal, Math.min(READ_AHEAD_ENTRIES, count() - ordinal));
       chunkStart = ordinal;
-      chunkEntries = Math.min(CHUNK_ENTRIES, count - ordinal);
-      chunk.clear().limit(chunkEntries * IndexEntry.BYTES);
-      if (!file.readFully(chunk, SegmentIndex.ENTRIES_OFFSET + (long) ordinal * IndexEntry.BYTES)) {
-        chunkEntries = chunk.position() / IndexEntry.BYTES;
-      }
     }
-    int at = (ordinal - chunkStart) * IndexEntry.BYTES;
-    return ordinal < chunkStart + chunkEntries && IndexEntry.isIntact(chunk, at)
-        ? IndexEntry.read(chunk, at)
-        : null;
+    return chunk.get(ordinal - chunkStart);
   }
 
-  /** What the entries ascend by. */
-  public interface Key {
-    long of(IndexEntry entry);
+  /** Returns the leading entries that are intact and ascending, without the end entry. */
+  public List<IndexEntry> validEntries() throws IOException {
+    List<IndexEntry> entries = new ArrayList<>();
+    IndexEntry previous = null;
+    IndexEntry entry = entry(0);
+    while (entry != null
+        && entry.kind() != IndexEntry.END
+        && (previous == null || follows(previous, entry))) {
+      entries.add(entry);
+      previous = entry;
+      entry = entry(entries.size());
+    }
+    return entries;
   }
 
-  /**
-   * The first ordinal whose key is above a value; the count if there is none. Where entries are
-   * damaged the answer may be a later one.
-   */
-  public int firstAbove(long value, Key key) throws IOException {
-    int low = 0;
-    int high = count;
-    while (low < high) {
-      int middle = (low + high) >>> 1;
-      IndexEntry entry = entry(middle);
-      if (entry == null || key.of(entry) <= value) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    return low;
+  private static boolean follows(IndexEntry previous, IndexEntry entry) {
+    return entry.index() > previous.index()
+        && entry.offset() >= previous.offset()
+        && entry.position() > previous.position()
+        && entry.term() >= previous.term();
   }
 
   @Override

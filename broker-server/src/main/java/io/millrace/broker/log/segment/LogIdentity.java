@@ -3,7 +3,7 @@ package io.millrace.broker.log.segment;
 import java.util.Objects;
 import java.util.UUID;
 
-/** Which log this is. Stands in the head of every segment, so that files cannot be mixed up. */
+/** Identifies a log. Every segment header contains it, so misplaced files are detected. */
 public record LogIdentity(String clusterId, UUID topicId, int partition) {
 
   public LogIdentity {

@@ -1,57 +1,42 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
-import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.broker.io.Throttler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 
 /**
- * One segment file with its index.
+ * A segment file and its index. A segment is <em>active</em> while the log appends to it and
+ * <em>closed</em> once it has a footer.
  *
- * <p>Owns: the handles of both files; they are held open ("pinned") while the segment is written
- * and until it is on the device, because an error of a write-back is only told to open files.
+ * <p>Its files stay pinned open until the segment is closed and fsynced, because the kernel may
+ * report write-back errors only to open descriptors.
  *
- * <p>Threads: changed by the writer and the thread that synchronises; read by any.
+ * <p>The log's writer and syncer modify a segment; any thread may read it.
  */
 public final class LogSegment {
+
+  /** File positions have 31 bits. This limit leaves space for one oversized batch. */
+  public static final int MAX_BYTES = 1 << 30;
 
   private final SegmentName name;
   private final FileCache.Handle log;
   private volatile SegmentIndex index;
-  private volatile SegmentFooter footer;
-  private volatile int contentEnd;
+  private volatile IndexEntry end;
   private volatile long fileBytes;
+  private volatile boolean closed;
   private volatile boolean synced;
-  private volatile int headBytes;
-  private boolean logPinned;
-  private boolean indexPinned;
 
-  private LogSegment(SegmentName name, FileCache.Handle log) {
+  /** Creates the object without touching its files. */
+  public LogSegment(FileCache files, Path directory, SegmentName name) {
     this.name = name;
-    this.log = log;
-  }
-
-  /** A closed one that is on the device. */
-  public static LogSegment closed(
-      FileCache handles, Path directory, SegmentName name, SegmentFooter.At end, long fileBytes) {
-    LogSegment segment = new LogSegment(name, handles.of(name.log(directory)));
-    segment.index = SegmentIndex.closed(segment, handles.of(name.index(directory)));
-    segment.footer = end.footer();
-    segment.contentEnd = end.position();
-    segment.fileBytes = fileBytes;
-    segment.synced = true;
-    return segment;
-  }
-
-  /** One that is written to, with a file that may not exist yet; {@link #replaceIndex} follows. */
-  public static LogSegment active(FileCache handles, Path directory, SegmentName name)
-      throws IOException {
-    LogSegment segment = new LogSegment(name, handles.of(name.log(directory)));
-    segment.log.acquireOrCreate();
-    segment.logPinned = true;
-    return segment;
+    this.log = files.of(name.log(directory));
+    this.index = new SegmentIndex(this, files.of(name.index(directory)));
   }
 
   public SegmentName name() {
@@ -66,132 +51,139 @@ public final class LogSegment {
     return index;
   }
 
-  public void headBytes(int bytes) {
-    headBytes = bytes;
+  /** Returns the state after the last entry when the segment was last closed. */
+  public IndexEntry end() {
+    return end;
   }
 
-  /** Known for a segment that is written to. */
-  public int headBytes() {
-    return headBytes;
-  }
-
-  public int headBytes(DiskFile file) throws IOException {
-    if (headBytes == 0) {
-      ByteBuffer start = ByteBuffer.allocate(BatchHeader.LOG_OVERHEAD);
-      if (!file.readFully(start, 0)) {
-        throw new IOException(this + " is empty");
-      }
-      long bytes = BatchHeader.sizeInBytes(start, 0);
-      if (bytes < BatchHeader.SIZE || bytes > SegmentHeader.MAX_BYTES) {
-        throw new CorruptLogException(
-            log.path(), name.firstIndex(), name.firstIndex(), false, "it has no head");
-      }
-      headBytes = (int) bytes;
-    }
-    return headBytes;
-  }
-
-  public boolean isClosed() {
-    return footer != null;
-  }
-
-  /** Null while it is written to. */
-  public SegmentFooter footer() {
-    return footer;
-  }
-
-  /** Where the footer of a closed segment begins. */
-  public int contentEnd() {
-    return contentEnd;
-  }
-
-  /** Bytes of a closed segment's file. */
+  /** Returns the file size when the segment was last closed. */
   public long fileBytes() {
     return fileBytes;
   }
 
-  public void close(SegmentFooter newFoot, int newContentEnd, long newFileBytes) {
-    contentEnd = newContentEnd;
-    fileBytes = newFileBytes;
-    synced = false;
-    footer = newFoot;
-  }
-
-  boolean endsWith(IndexEntry end) {
-    return end.index() == footer.lastIndex() + 1
-        && end.offset() == footer.nextOffset()
-        && end.position() == contentEnd;
-  }
-
-  /** Whether a closed segment is on the device as a whole. */
+  /** Returns whether the segment is closed and completely durable. */
   public boolean isSynced() {
     return synced;
   }
 
-  /** Everything of a closed segment is on the device now; its files may be closed when idle. */
+  /** Writes the header and an empty index, without fsync. Returns a cursor after the header. */
+  public SegmentCursor create(LogIdentity identity, long logTime, int term) throws IOException {
+    ByteBuffer header = new SegmentHeader(identity, name, logTime).encode();
+    log.pin(true);
+    log.truncate(0);
+    log.write(header, 0);
+    index.reset();
+    return SegmentCursor.afterHeader(name, header.limit(), logTime, term);
+  }
+
+  /** Writes the footer and completes the index, without fsync. */
+  public void close(SegmentCursor cursor, EpochTable epochs) throws IOException {
+    ByteBuffer footer = cursor.footer(epochs, name).encode();
+    log.write(footer, cursor.position());
+    index.add(cursor.endEntry());
+    index.flush();
+    markClosed(cursor.endEntry(), (long) cursor.position() + footer.limit());
+  }
+
+  public void markClosed(IndexEntry newEnd, long newFileBytes) {
+    end = newEnd;
+    fileBytes = newFileBytes;
+    closed = true;
+  }
+
   public synchronized void markSynced() {
     synced = true;
-    unpin();
+    log.unpin();
+    index.release();
   }
 
-  /** A closed segment whose bytes may still be in the page cache only. */
-  public synchronized void markUnsynced() throws IOException {
-    synced = false;
-    pinLog();
-  }
-
-  /** Opens a closed segment for writing again, without its footer; its index is intact. */
+  /** Makes the segment active again for a truncation. */
   public synchronized void reopen() throws IOException {
-    pinLog();
-    if (!indexPinned) {
-      index.handle().acquire();
-      indexPinned = true;
-    }
-    footer = null;
+    log.pin(false);
+    index.file().pin(false);
+    closed = false;
     synced = false;
   }
 
-  /** Takes a new index that holds its file open, in the place of the old one. */
-  public synchronized void replaceIndex(SegmentIndex fresh) {
-    if (indexPinned) {
-      index.release();
-    }
-    index = fresh;
-    indexPinned = true;
-    if (synced) {
-      unpin();
-    }
-  }
-
-  private void pinLog() throws IOException {
-    if (!logPinned) {
-      log.acquire();
-      logPinned = true;
-    }
-  }
-
-  private void unpin() {
-    if (logPinned) {
-      logPinned = false;
-      log.release();
-    }
-    if (indexPinned) {
-      indexPinned = false;
-      index.release();
-    }
-  }
-
-  /** Lets go of the files for good. */
-  public synchronized void retire() {
-    unpin();
+  /** Closes the files once no fetch response refers to them. */
+  public void retire() {
     log.retire();
-    if (index != null) {
-      index.handle().retire();
+    index.file().retire();
+  }
+
+  /** Deletes both files without syncing the directory. Recovery copes with either one remaining. */
+  public void delete(Disk disk) throws IOException {
+    retire();
+    disk.deleteIfExists(index.file().path());
+    disk.deleteIfExists(log.path());
+  }
+
+  /**
+   * Returns a cursor just before an entry.
+   *
+   * @param endPosition where the segment's entries end
+   * @param previousTerm the term of the last entry before this segment
+   */
+  public SegmentCursor cursorAt(long raftIndex, int endPosition, int previousTerm)
+      throws IOException {
+    IndexEntry start = index.entry(index.floor(IndexEntry::index, raftIndex - 1));
+    SegmentCursor cursor = start == null ? readHeader(previousTerm) : new SegmentCursor(start);
+    log.apply(file -> scan(file, cursor, raftIndex, endPosition));
+    return cursor;
+  }
+
+  /** Rebuilds the index from the batch headers. The caller excludes readers and the writer. */
+  public void rebuildIndex(IndexEntry expectedEnd, int previousTerm) throws IOException {
+    SegmentCursor cursor = readHeader(previousTerm);
+    List<IndexEntry> entries =
+        log.apply(file -> scan(file, cursor, expectedEnd.index(), expectedEnd.position()));
+    if (!samePosition(cursor.endEntry(), expectedEnd)) {
+      throw new CorruptLogException(log.path(), cursor.index(), "unexpected end of the segment");
+    }
+    if (closed) {
+      entries.add(cursor.endEntry());
+    }
+    // Overwrite only after a successful scan: repair needs the old index to skip corrupt batches.
+    SegmentIndex rebuilt = new SegmentIndex(this, index.file());
+    rebuilt.reset();
+    for (IndexEntry entry : entries) {
+      rebuilt.add(entry);
+    }
+    rebuilt.flush();
+    synchronized (this) {
+      index = rebuilt;
+      if (synced) {
+        rebuilt.release();
+      }
     }
   }
 
-  @Override
-  public String toString() {
-    return log.path().toString();
+  static boolean samePosition(IndexEntry a, IndexEntry b) {
+    return a.index() == b.index() && a.offset() == b.offset() && a.position() == b.position();
+  }
+
+  private SegmentCursor readHeader(int previousTerm) throws IOException {
+    SegmentHeader.ReadResult start = log.apply(file -> SegmentHeader.read(file, log.path()));
+    if (start.header() == null) {
+      throw new CorruptLogException(log.path(), name.firstIndex(), start.problem());
+    }
+    return SegmentCursor.afterHeader(name, start.bytes(), start.header().logTime(), previousTerm);
+  }
+
+  /** Advances a cursor to a Raft index and returns the index entries on the way. */
+  private List<IndexEntry> scan(
+      DiskFile file, SegmentCursor cursor, long stopIndex, int endPosition) throws IOException {
+    SegmentScanner scanner = new SegmentScanner(file, endPosition, cursor, false, Throttler.NONE);
+    List<IndexEntry> entries = new ArrayList<>();
+    while (cursor.index() < stopIndex) {
+      if (scanner.next() != SegmentScanner.Result.ENTRY) {
+        String reason = scanner.reason() + " at position " + cursor.position();
+        throw new CorruptLogException(log.path(), cursor.index(), reason);
+      }
+      if (scanner.indexEntry() != null) {
+        entries.add(scanner.indexEntry());
+      }
+    }
+    return entries;
   }
 }

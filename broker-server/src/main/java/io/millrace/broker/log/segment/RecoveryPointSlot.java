@@ -4,21 +4,18 @@ import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
 
 /**
- * The sync mark in an index file. Two slots are written in turn, so that a torn one leaves the
- * older; the higher sequence counts.
+ * A recovery point as stored in an index file. Two slots are written alternately, so a torn write
+ * leaves the older one intact.
  *
  * <pre>
  * offset size
- * 0      8    sequence, counted up by every write
- * 8      8    Raft index up to which the segment is on the device
- * 16     8    position behind that entry, 0 = not known
- * 24     4    CRC chain up to there
- * 28     4    1 = an fsync failed after this, 0 = none did
- * 32     4    CRC-32C of the bytes before
+ * 0      8    sequence; the slot with the higher one is current
+ * 8      8    Raft index of the last durable entry
+ * 16     8    file position after that entry, 0 = unknown
+ * 24     4    CRC chain at that position
+ * 28     4    1 if a later fsync failed, otherwise 0
+ * 32     4    CRC-32C of the preceding bytes
  * </pre>
- *
- * What a failed fsync covered may be gone from the disk and still be in the page cache, and a later
- * fsync says nothing about it: the next start keeps only what the mark speaks for.
  */
 public record RecoveryPointSlot(
     long sequence, long index, long position, int chain, boolean failed) {
@@ -34,7 +31,7 @@ public record RecoveryPointSlot(
     return slot.putInt(Crc32c.of(slot, 0, CRC_FIELD)).flip();
   }
 
-  /** Null if the slot is empty or torn. */
+  /** Returns null if the slot is empty or torn. */
   public static RecoveryPointSlot decode(ByteBuffer source, int at) {
     if (source.getInt(at + CRC_FIELD) != Crc32c.of(source, at, CRC_FIELD)
         || source.getLong(at) == 0) {
@@ -50,5 +47,15 @@ public record RecoveryPointSlot(
 
   static RecoveryPointSlot newer(RecoveryPointSlot a, RecoveryPointSlot b) {
     return a == null || b != null && b.sequence > a.sequence ? b : a;
+  }
+
+  /** Returns whether this slot has a position for the entry just before the cursor. */
+  public boolean refersTo(SegmentCursor cursor) {
+    return position != 0 && index == cursor.index() - 1;
+  }
+
+  /** Returns whether the cursor has passed exactly the batch headers that were fsynced. */
+  public boolean matches(SegmentCursor cursor) {
+    return position == cursor.position() && chain == cursor.chain();
   }
 }

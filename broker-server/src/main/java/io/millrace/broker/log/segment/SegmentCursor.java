@@ -1,198 +1,174 @@
 package io.millrace.broker.log.segment;
 
-import io.millrace.broker.log.LogConfig;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
 
 /**
- * Where a walk over the batches of one segment stands: everything that is known in front of the
- * byte {@link #position}. Appending, recovery and rebuilding an index all advance one, so they
- * cannot disagree on what counts and where index entries stand.
+ * A position between two batches of a segment, with running totals of everything before it.
+ * Appending, recovery and verification all advance a cursor, so they derive the same offsets, index
+ * entries and footer. Not thread-safe.
  *
- * <p>The CRC chain covers the headers, whose first 21 bytes lie outside the batches' own checksums:
- * chain' = CRC-32C(chain as 4 bytes, header of 61 bytes as stored), 0 at the begin of the segment.
- *
- * <p>Threads: one.
+ * <p>A batch's checksum does not cover its base offset, length and term. The <em>CRC chain</em>
+ * does: {@code chain = CRC-32C(previous chain, 61 header bytes)}, starting from 0 in each segment.
  */
 public final class SegmentCursor {
 
-  /** Bytes of log from one index entry to the next, at least. */
+  /** Log bytes between index entries. A change of term or batch kind also adds an entry. */
   static final int INDEX_INTERVAL_BYTES = 4096;
 
-  private static final int CHAIN_BYTES = 4;
-  private static final byte NOTHING = 0;
-
-  /** Of the next batch. */
-  public long index;
-
-  /** Of the next record. */
-  public long offset;
-
-  public int position;
-  public long maxTimestamp = BatchHeader.NO_TIMESTAMP;
-  public long logTime;
-  public long firstLogTime;
-  public int recordBytes;
-
-  /** Of the last batch, 0 = none yet. */
-  public int term;
-
-  public int chain;
-
-  private int entryPosition;
-  private int entryTerm;
-  private byte entryKind = NOTHING;
-
   private final CRC32C crc = new CRC32C();
-  private final byte[] scratch = new byte[CHAIN_BYTES + BatchHeader.SIZE];
-  private final ByteBuffer chained = ByteBuffer.wrap(scratch);
-  private final ByteBuffer header = chained.slice(CHAIN_BYTES, BatchHeader.SIZE);
+  private final ByteBuffer chainInput = ByteBuffer.allocate(Integer.BYTES + BatchHeader.SIZE);
+  private final ByteBuffer header = chainInput.slice(Integer.BYTES, BatchHeader.SIZE);
 
-  /** At the first batch behind the head of a segment. */
-  public static SegmentCursor behindHead(SegmentName name, int headBytes, long logTime, int term) {
-    SegmentCursor cursor = new SegmentCursor();
-    cursor.index = name.firstIndex();
-    cursor.offset = name.baseOffset();
-    cursor.position = headBytes;
-    cursor.logTime = logTime;
-    cursor.firstLogTime = logTime;
-    cursor.term = term;
-    return cursor;
+  private long index;
+  private long offset;
+  private int position;
+  private long maxTimestamp;
+  private long logTime;
+  private long firstLogTime;
+  private int recordBytes;
+  private int term;
+  private int chain;
+  private IndexEntry lastIndexed;
+
+  public SegmentCursor(IndexEntry start) {
+    index = start.index();
+    offset = start.offset();
+    position = start.position();
+    maxTimestamp = start.maxTimestamp();
+    logTime = start.logTime();
+    firstLogTime = start.firstLogTime();
+    recordBytes = start.recordBytes();
+    term = start.term();
+    chain = start.chain();
+    lastIndexed = start;
   }
 
-  public static SegmentCursor at(IndexEntry entry) {
-    SegmentCursor cursor = new SegmentCursor();
-    cursor.index = entry.index();
-    cursor.offset = entry.offset();
-    cursor.position = entry.position();
-    cursor.maxTimestamp = entry.maxTimestamp();
-    cursor.logTime = entry.logTime();
-    cursor.firstLogTime = entry.firstLogTime();
-    cursor.recordBytes = entry.recordBytes();
-    cursor.term = entry.term();
-    cursor.chain = entry.chain();
-    cursor.entryPosition = entry.position();
-    cursor.entryTerm = entry.term();
-    cursor.entryKind = entry.kind();
-    return cursor;
+  /** Returns a cursor before the first entry of a segment. */
+  public static SegmentCursor afterHeader(
+      SegmentName name, int headerBytes, long logTime, int term) {
+    return new SegmentCursor(IndexEntry.endOfEmpty(name, headerBytes, logTime, term));
   }
 
-  /** One that stands at the same place and goes its own way from there. */
-  public SegmentCursor copy() {
-    SegmentCursor copy = new SegmentCursor();
-    copy.index = index;
-    copy.offset = offset;
-    copy.position = position;
-    copy.maxTimestamp = maxTimestamp;
-    copy.logTime = logTime;
-    copy.firstLogTime = firstLogTime;
-    copy.recordBytes = recordBytes;
-    copy.term = term;
-    copy.chain = chain;
-    copy.entryPosition = entryPosition;
-    copy.entryTerm = entryTerm;
-    copy.entryKind = entryKind;
-    System.arraycopy(scratch, 0, copy.scratch, 0, scratch.length);
-    return copy;
+  /** Returns the Raft index of the next batch. */
+  public long index() {
+    return index;
   }
 
-  /** Takes the header of the next batch. */
+  /** Returns the offset of the next record. */
+  public long offset() {
+    return offset;
+  }
+
+  public int position() {
+    return position;
+  }
+
+  /** Returns the term of the previous batch, or 0 if it is unknown. */
+  public int term() {
+    return term;
+  }
+
+  public int chain() {
+    return chain;
+  }
+
+  /** Returns the name that a segment starting here must have. */
+  public SegmentName nextSegment() {
+    return new SegmentName(offset, index);
+  }
+
+  /** Copies the header of the next batch into {@link #header}. */
   public void load(ByteBuffer source, int at) {
-    source.get(at, scratch, CHAIN_BYTES, BatchHeader.SIZE);
+    header.put(0, source, at, BatchHeader.SIZE);
   }
 
-  /** Sets what each replica sets itself. */
-  public void patch(int newTerm) {
-    BatchHeader.patch(header, offset, newTerm);
-  }
-
-  /** The header taken last. */
+  /** Returns the loaded batch header, for absolute access only. */
   public ByteBuffer header() {
     return header;
-  }
-
-  public void copyHeaderTo(ByteBuffer target) {
-    target.put(scratch, CHAIN_BYTES, BatchHeader.SIZE);
-  }
-
-  /** Why the header taken cannot be the next batch of the log; null if it can. */
-  public String mismatch() {
-    long size = BatchHeader.sizeInBytes(header, 0);
-    if (BatchHeader.magic(header, 0) != BatchHeader.MAGIC) {
-      return "magic is " + BatchHeader.magic(header, 0);
-    }
-    if (size < BatchHeader.SIZE || size > LogConfig.MAX_SEGMENT_BYTES) {
-      return "a length of " + size + " bytes";
-    }
-    if (BatchHeader.baseOffset(header, 0) != offset) {
-      return "base offset " + BatchHeader.baseOffset(header, 0) + " where " + offset + " is next";
-    }
-    int delta = BatchHeader.lastOffsetDelta(header, 0);
-    int count = BatchHeader.recordCount(header, 0);
-    boolean control = BatchHeader.isControl(header, 0);
-    if (control ? delta != -1 || count != 0 : delta < 0 || count < 1) {
-      return count + " records with last offset delta " + delta;
-    }
-    return null;
   }
 
   public int headerTerm() {
     return BatchHeader.partitionLeaderEpoch(header, 0);
   }
 
-  boolean headerIsControl() {
-    return BatchHeader.isControl(header, 0);
-  }
-
-  public int headerSize() {
-    return (int) BatchHeader.sizeInBytes(header, 0);
-  }
-
-  /** Goes behind the batch whose header was taken; an index entry if one has to stand there. */
-  public IndexEntry advance() {
-    boolean control = headerIsControl();
-    byte kind = control ? IndexEntry.CONTROL : IndexEntry.RECORDS;
-    int batchTerm = headerTerm();
-    IndexEntry entry = null;
-    if (kind != entryKind
-        || batchTerm != entryTerm
-        || position - entryPosition >= INDEX_INTERVAL_BYTES) {
-      entry = entry(batchTerm, kind);
-      entryPosition = position;
-      entryTerm = batchTerm;
-      entryKind = kind;
+  /** Explains why the loaded header cannot be the next batch, or returns null. */
+  public String mismatch() {
+    String problem = headerProblem(header, 0);
+    if (problem == null && BatchHeader.baseOffset(header, 0) != offset) {
+      return "base offset " + BatchHeader.baseOffset(header, 0) + ", expected " + offset;
     }
-    chained.putInt(0, chain);
+    return problem;
+  }
+
+  /** Explains why a batch header is not valid anywhere in a log, or returns null. */
+  public static String headerProblem(ByteBuffer batch, int at) {
+    long size = BatchHeader.sizeInBytes(batch, at);
+    if (BatchHeader.magic(batch, at) != BatchHeader.MAGIC) {
+      return "invalid magic " + BatchHeader.magic(batch, at);
+    }
+    if (size < BatchHeader.SIZE || size > LogSegment.MAX_BYTES) {
+      return "invalid batch size " + size;
+    }
+    int delta = BatchHeader.lastOffsetDelta(batch, at);
+    int count = BatchHeader.recordCount(batch, at);
+    if (BatchHeader.isControl(batch, at) ? delta != -1 || count != 0 : delta < 0 || count < 1) {
+      return count + " records with last offset delta " + delta;
+    }
+    return null;
+  }
+
+  /**
+   * Moves past the loaded batch.
+   *
+   * @param batchLogTime the log time that the batch sets, or -1
+   * @return the index entry for the batch, or null if the sparse index skips it
+   */
+  public IndexEntry advance(long batchLogTime) {
+    boolean control = BatchHeader.isControl(header, 0);
+    byte kind = control ? IndexEntry.CONTROL : IndexEntry.RECORDS;
+    term = headerTerm();
+    IndexEntry entry = null;
+    if (kind != lastIndexed.kind()
+        || term != lastIndexed.term()
+        || position - lastIndexed.position() >= INDEX_INTERVAL_BYTES) {
+      entry = entry(kind);
+      lastIndexed = entry;
+    }
     crc.reset();
-    crc.update(scratch, 0, scratch.length);
+    crc.update(chainInput.putInt(0, chain).array());
     chain = (int) crc.getValue();
-    int size = headerSize();
+    int size = (int) BatchHeader.sizeInBytes(header, 0);
     position += size;
     index++;
-    term = batchTerm;
     if (!control) {
       offset += BatchHeader.lastOffsetDelta(header, 0) + 1L;
       maxTimestamp = Math.max(maxTimestamp, BatchHeader.maxTimestamp(header, 0));
       recordBytes += size;
     }
-    return entry;
-  }
-
-  /** Notes the log time of the batch that was just passed. */
-  public void passTime(long millis) {
-    logTime = Math.max(logTime, millis);
+    logTime = Math.max(logTime, batchLogTime);
     if (firstLogTime < 0) {
       firstLogTime = logTime;
     }
+    return entry;
   }
 
-  /** The entry that ends the index of a closed segment. */
+  /** Returns a new cursor after a corrupt batch, trusting its size and count but not its term. */
+  public SegmentCursor skip(ByteBuffer corruptHeader) {
+    SegmentCursor next = new SegmentCursor(endEntry());
+    next.load(corruptHeader, 0);
+    BatchHeader.patch(next.header, offset, term);
+    next.advance(-1);
+    return next;
+  }
+
+  /** Returns a snapshot of this cursor, which is also the last index entry of a closed segment. */
   public IndexEntry endEntry() {
-    return entry(term, IndexEntry.END);
+    return entry(IndexEntry.END);
   }
 
-  private IndexEntry entry(int batchTerm, byte kind) {
+  private IndexEntry entry(byte kind) {
     return new IndexEntry(
         index,
         offset,
@@ -201,22 +177,18 @@ public final class SegmentCursor {
         firstLogTime,
         position,
         recordBytes,
-        batchTerm,
+        term,
         chain,
         kind);
   }
 
+  /** Returns the footer of a segment that ends here. */
   public SegmentFooter footer(EpochTable logEpochs, SegmentName name) {
-    return new SegmentFooter(
-        index - 1,
-        offset,
-        maxTimestamp,
-        firstLogTime,
-        logTime,
-        recordBytes,
-        chain,
+    EpochTable epochs =
         index == name.firstIndex()
             ? EpochTable.EMPTY
-            : logEpochs.upTo(index - 1).from(name.firstIndex(), name.baseOffset()));
+            : logEpochs.upTo(index - 1).from(name.firstIndex(), name.baseOffset());
+    return new SegmentFooter(
+        index - 1, offset, maxTimestamp, firstLogTime, logTime, recordBytes, chain, epochs);
   }
 }

@@ -10,29 +10,28 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * Last batch of a closed segment, in the file only: what the segment holds, so that a start need
- * not read it. It is a control batch of type SEGMENT_FOOT with term -1 and the next segment's base
- * offset; its value is:
+ * The last batch of a closed segment. It summarizes the segment so that startup need not scan it.
+ * It is a control batch with term -1 and is not a Raft entry. Its value is:
  *
  * <pre>
  * offset size
  * 0      2     format version, 1
  * 2      2     zero
- * 4      4     CRC chain: see {@link SegmentCursor}
- * 8      8     last Raft index; one below the first if the segment holds none
- * 16     8     offset behind the last record
- * 24     8     largest timestamp of the records, -1 = none
- * 32     8     log time of the first TIME batch or in force at the begin, -1 = none
- * 40     8     largest log time, -1 = none
- * 48     8     bytes of record batches; the rest is control
- * 56     4     n = epochs
- * 60     n*24  epochs with an entry in this segment: term i64, first index here i64, offset there i64
- * ..     4     bytes of the whole footer batch
+ * 4      4     CRC chain; see {@link SegmentCursor}
+ * 8      8     last Raft index (first index - 1 if the segment is empty)
+ * 16     8     offset after the last record
+ * 24     8     largest record timestamp, -1 = none
+ * 32     8     first log time, -1 = none
+ * 40     8     last log time, -1 = none
+ * 48     8     total size of the record batches
+ * 56     4     n = number of terms in the segment
+ * 60     n*24  for each: term, first index and first offset in this segment
+ * ..     4     size of the footer batch
  * ..     4     magic "MRFT"
  * </pre>
  *
- * The batch ends with one zero byte behind the value (the number of record headers), so the last
- * nine bytes of the file lead to the footer.
+ * <p>One zero byte (the record's header count) follows the value, so the last nine bytes of the
+ * file locate the footer.
  */
 public record SegmentFooter(
     long lastIndex,
@@ -72,7 +71,7 @@ public record SegmentFooter(
     return batch;
   }
 
-  /** Null if the batch is intact but no footer that this version understands. */
+  /** Returns null if the batch is intact but is not a footer of a known version. */
   public static SegmentFooter decode(ByteBuffer batch) throws InvalidBatchException {
     ControlRecord control = ControlBatch.decode(batch);
     ByteBuffer value = control.value().asReadOnlyByteBuffer().slice();
@@ -101,10 +100,31 @@ public record SegmentFooter(
         lastIndex, nextOffset, maxTimestamp, firstLogTime, lastLogTime, recordBytes, chain, epochs);
   }
 
-  /** A footer and where it begins. */
-  public record At(SegmentFooter footer, int position) {}
+  /** A footer and its file position. */
+  public record At(SegmentFooter footer, int position) {
 
-  /** The footer at the end of a file, null if there is no intact one. */
+    /** Returns the state after the segment's last entry. */
+    public IndexEntry endEntry() {
+      return new IndexEntry(
+          footer.lastIndex + 1,
+          footer.nextOffset,
+          footer.maxTimestamp,
+          footer.lastLogTime,
+          footer.firstLogTime,
+          position,
+          (int) footer.recordBytes,
+          (int) footer.epochs.lastTerm(),
+          footer.chain,
+          IndexEntry.END);
+    }
+  }
+
+  /** Returns the name that the following segment must have. */
+  public SegmentName nextSegment() {
+    return new SegmentName(nextOffset, lastIndex + 1);
+  }
+
+  /** Returns the footer at the end of a file, or null if there is no intact one. */
   public static At find(DiskFile file, long size) throws IOException {
     ByteBuffer tail = ByteBuffer.allocate(TAIL_BYTES);
     if (size < BatchHeader.SIZE + TAIL_BYTES || !file.readFully(tail, size - TAIL_BYTES)) {

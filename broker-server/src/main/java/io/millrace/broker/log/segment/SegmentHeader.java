@@ -9,11 +9,12 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.util.UUID;
 
 /**
- * First batch of every segment file, in the file only: which log it belongs to. It is a control
- * batch of type SEGMENT_HEAD with term -1 and the segment's base offset; its value is:
+ * The first batch of a segment file, which identifies the log it belongs to. It is a control batch
+ * with term -1 and is not a Raft entry. Its value is:
  *
  * <pre>
  * offset size
@@ -21,123 +22,96 @@ import java.util.UUID;
  * 2      2    zero
  * 4      4    partition
  * 8      16   topic UUID
- * 24     8    first Raft index of the segment
- * 32     8    base offset of the segment
- * 40     8    log time in force where the segment begins, -1 = none yet
- * 48     2    n = bytes of the cluster id
+ * 24     8    first Raft index
+ * 32     8    base offset
+ * 40     8    log time at the start of the segment, -1 = none
+ * 48     2    n = length of the cluster id
  * 50     n    cluster id, UTF-8
  * </pre>
- *
- * A newer version may append fields and has a higher number; older brokers refuse it.
  */
 public record SegmentHeader(LogIdentity identity, SegmentName name, long logTime) {
 
-  static final short FORMAT_VERSION = 1;
+  /** The term of header and footer batches. */
   public static final int NO_TERM = -1;
 
-  /** Bound of what is read to find the head: a longer cluster id is refused when it is written. */
-  static final int MAX_BYTES = 1024;
+  private static final short FORMAT_VERSION = 1;
+  private static final int FIXED_BYTES = 50;
+  private static final int MAX_BYTES = 1024;
 
-  private static final int VERSION_OFFSET = 0;
-  private static final int PARTITION_OFFSET = 4;
-  private static final int TOPIC_OFFSET = 8;
-  private static final int FIRST_INDEX_OFFSET = 24;
-  private static final int BASE_OFFSET_OFFSET = 32;
-  private static final int LOG_TIME_OFFSET = 40;
-  private static final int CLUSTER_LENGTH_OFFSET = 48;
-  private static final int CLUSTER_OFFSET = 50;
+  /**
+   * The result of reading the start of a file.
+   *
+   * @param header null if there is no valid header
+   * @param bytes size of the header batch, or 0
+   * @param problem why there is no valid header, or null
+   * @param incomplete whether the file ends inside the header, as after a crash during creation
+   */
+  public record ReadResult(SegmentHeader header, int bytes, String problem, boolean incomplete) {}
 
   public ByteBuffer encode() {
     byte[] cluster = identity.clusterId().getBytes(StandardCharsets.UTF_8);
-    ByteBuffer value = ByteBuffer.allocate(CLUSTER_OFFSET + cluster.length);
-    value.putShort(VERSION_OFFSET, FORMAT_VERSION);
-    value.putInt(PARTITION_OFFSET, identity.partition());
-    value.putLong(TOPIC_OFFSET, identity.topicId().getMostSignificantBits());
-    value.putLong(TOPIC_OFFSET + 8, identity.topicId().getLeastSignificantBits());
-    value.putLong(FIRST_INDEX_OFFSET, name.firstIndex());
-    value.putLong(BASE_OFFSET_OFFSET, name.baseOffset());
-    value.putLong(LOG_TIME_OFFSET, logTime);
-    value.putShort(CLUSTER_LENGTH_OFFSET, (short) cluster.length);
-    value.put(CLUSTER_OFFSET, cluster);
+    ByteBuffer value = ByteBuffer.allocate(FIXED_BYTES + cluster.length);
+    value.putShort(FORMAT_VERSION).putShort((short) 0).putInt(identity.partition());
+    value.putLong(identity.topicId().getMostSignificantBits());
+    value.putLong(identity.topicId().getLeastSignificantBits());
+    value.putLong(name.firstIndex()).putLong(name.baseOffset()).putLong(logTime);
+    value.putShort((short) cluster.length).put(cluster);
     ByteBuffer batch = ControlBatch.encode(ControlType.SEGMENT_HEADER.code(), value.array());
     if (batch.remaining() > MAX_BYTES) {
       throw new IllegalArgumentException(
-          "the cluster id has " + cluster.length + " bytes and does not fit into a segment head");
+          "A cluster id of " + cluster.length + " bytes does not fit in a segment header");
     }
     BatchHeader.patch(batch, name.baseOffset(), NO_TERM);
     return batch;
   }
 
   /**
-   * What stands at the begin of a file.
+   * Reads the header of a segment file.
    *
-   * @param head null if there is none
-   * @param bytes of the head, 0 if there is none
-   * @param problem why there is none, null if there is one
-   * @param cutShort the file ends inside the head
+   * @throws LogFormatException if a newer version wrote the file
    */
-  public record At(SegmentHeader head, int bytes, String problem, boolean cutShort) {}
-
-  /**
-   * @throws LogFormatException if a newer version wrote it
-   */
-  public static At find(DiskFile file, long size) throws IOException {
-    ByteBuffer batch = ByteBuffer.allocate((int) Math.min(size, MAX_BYTES));
-    file.readFully(batch, 0); // What is missing of a file that became shorter is no head.
+  public static ReadResult read(DiskFile file, Path path) throws IOException {
+    ByteBuffer batch = ByteBuffer.allocate((int) Math.min(file.size(), MAX_BYTES));
+    file.readFully(batch, 0);
     batch.flip();
-    if (batch.remaining() < BatchHeader.SIZE) {
-      return new At(null, 0, "it ends inside its head", true);
-    }
-    long bytes = BatchHeader.sizeInBytes(batch, 0);
+    long bytes =
+        batch.limit() < BatchHeader.SIZE ? BatchHeader.SIZE : BatchHeader.sizeInBytes(batch, 0);
+    ReadResult missing = new ReadResult(null, 0, "missing segment header", false);
     if (bytes < BatchHeader.SIZE || bytes > MAX_BYTES) {
-      return new At(null, 0, "it does not begin with a head", false);
+      return missing;
     }
-    if (bytes > batch.remaining()) {
-      return new At(null, 0, "it ends inside its head", true);
+    if (bytes > batch.limit()) {
+      return new ReadResult(null, 0, "incomplete segment header", true);
     }
     try {
-      SegmentHeader head = decode(batch.limit((int) bytes));
-      return head == null
-          ? new At(null, 0, "it does not begin with a head", false)
-          : new At(head, (int) bytes, null, false);
+      SegmentHeader header = decode(ControlBatch.decode(batch.limit((int) bytes)), path);
+      return header == null ? missing : new ReadResult(header, (int) bytes, null, false);
     } catch (InvalidBatchException e) {
-      return new At(null, 0, "its head is damaged: " + e.getMessage(), false);
+      return new ReadResult(null, 0, "corrupt segment header: " + e.getMessage(), false);
     }
   }
 
-  /**
-   * Null if the batch is intact and no head.
-   *
-   * @throws InvalidBatchException if the batch is damaged, or has records
-   * @throws LogFormatException if a newer version wrote it
-   */
-  public static SegmentHeader decode(ByteBuffer batch) throws InvalidBatchException {
-    ControlRecord control = ControlBatch.decode(batch);
-    ByteBuffer value = control.value().asReadOnlyByteBuffer().slice();
-    if (control.type() != ControlType.SEGMENT_HEADER || value.remaining() < CLUSTER_OFFSET) {
+  private static SegmentHeader decode(ControlRecord control, Path path) {
+    ByteBuffer value = control.value().asReadOnlyByteBuffer();
+    if (control.type() != ControlType.SEGMENT_HEADER || value.remaining() < FIXED_BYTES) {
       return null;
     }
-    short version = value.getShort(VERSION_OFFSET);
+    short version = value.getShort();
     if (version > FORMAT_VERSION) {
-      throw new LogFormatException(
-          "segment format version "
-              + version
-              + ", this broker knows up to "
-              + FORMAT_VERSION
-              + ": start the version that wrote it");
+      throw new LogFormatException(LogFormatException.newerVersion(path, version, FORMAT_VERSION));
     }
-    int clusterBytes = value.getShort(CLUSTER_LENGTH_OFFSET);
-    if (clusterBytes < 0 || clusterBytes > value.remaining() - CLUSTER_OFFSET) {
+    value.getShort();
+    int partition = value.getInt();
+    UUID topicId = new UUID(value.getLong(), value.getLong());
+    long firstIndex = value.getLong();
+    SegmentName name = new SegmentName(value.getLong(), firstIndex);
+    long logTime = value.getLong();
+    int clusterBytes = value.getShort();
+    if (clusterBytes < 0 || clusterBytes > value.remaining()) {
       return null;
     }
-    byte[] cluster = new byte[clusterBytes];
-    value.get(CLUSTER_OFFSET, cluster);
-    return new SegmentHeader(
-        new LogIdentity(
-            new String(cluster, StandardCharsets.UTF_8),
-            new UUID(value.getLong(TOPIC_OFFSET), value.getLong(TOPIC_OFFSET + 8)),
-            value.getInt(PARTITION_OFFSET)),
-        new SegmentName(value.getLong(BASE_OFFSET_OFFSET), value.getLong(FIRST_INDEX_OFFSET)),
-        value.getLong(LOG_TIME_OFFSET));
+    String clusterId =
+        control.value().substring(FIXED_BYTES, FIXED_BYTES + clusterBytes).toStringUtf8();
+    return new SegmentHeader(new LogIdentity(clusterId, topicId, partition), name, logTime);
   }
 }

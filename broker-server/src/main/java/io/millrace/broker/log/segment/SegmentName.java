@@ -1,20 +1,26 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.io.Disk;
+import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
+import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Name of a segment: {@code <baseOffset>.<firstRaftIndex>.log}, 20 digits each, and {@code .idx}
- * beside it. The index makes it unique: control batches take no offset, so two segments can begin
- * with the same one. Kafka's tools read the part before the first dot.
+ * The name of a segment's files: {@code <baseOffset>.<firstIndex>.log} and {@code .idx}, with 20
+ * digits per number. Control batches take no offset, so only the Raft index makes the name unique.
+ * Kafka's tools read the part before the first dot.
  */
 public record SegmentName(long baseOffset, long firstIndex) {
 
   private static final Pattern PATTERN = Pattern.compile("(\\d{20})\\.(\\d{20})\\.(log|idx)");
 
-  /** Null for any other file. */
+  /** Returns null if the file is not named like a segment or an index. */
   public static SegmentName parse(Path file) {
     Matcher matcher = PATTERN.matcher(file.getFileName().toString());
     if (!matcher.matches()) {
@@ -23,8 +29,28 @@ public record SegmentName(long baseOffset, long firstIndex) {
     try {
       return new SegmentName(Long.parseLong(matcher.group(1)), Long.parseLong(matcher.group(2)));
     } catch (NumberFormatException e) {
-      throw new LogFormatException(file + " does not name an offset and an index of a log");
+      throw new LogFormatException("The offset or index in the name of " + file + " is too large");
     }
+  }
+
+  /** Lists the {@code .log} files of a directory in log order. */
+  public static List<SegmentName> listSegments(Disk disk, Path directory) throws IOException {
+    return list(disk, directory, SegmentName::isLog);
+  }
+
+  /** Lists the {@code .idx} files of a directory in log order. */
+  public static List<SegmentName> listIndexes(Disk disk, Path directory) throws IOException {
+    return list(disk, directory, file -> !isLog(file));
+  }
+
+  private static List<SegmentName> list(Disk disk, Path directory, Predicate<Path> filter)
+      throws IOException {
+    return disk.list(directory).stream()
+        .filter(filter)
+        .map(SegmentName::parse)
+        .filter(Objects::nonNull)
+        .sorted(Comparator.comparingLong(SegmentName::firstIndex))
+        .toList();
   }
 
   public static boolean isLog(Path file) {

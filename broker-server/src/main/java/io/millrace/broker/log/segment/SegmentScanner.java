@@ -1,42 +1,34 @@
 package io.millrace.broker.log.segment;
 
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.Throttler;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.function.ToLongFunction;
 import java.util.zip.CRC32C;
 
 /**
- * Reads a segment batch by batch and says where and why it ends. Believes nothing: every header is
- * checked against what came before, every checksum on demand.
- *
- * <p>Threads: one. Memory: one buffer, whatever lengths the file claims.
+ * Iterates over the batches of an untrusted segment file, validating each against a {@link
+ * SegmentCursor}. Entries stream through one fixed buffer, whatever sizes they claim. Not
+ * thread-safe.
  */
 public final class SegmentScanner {
 
-  public enum Verdict {
-    /** The index to stop at is next. */
-    STOPPED,
-    /** The file ends behind a batch. */
+  /** What the scanner found at the cursor. Only {@code ENTRY} advances it. */
+  public enum Result {
+    /** A valid log entry. */
+    ENTRY,
+    /** The end of the file, at a batch boundary. */
     END,
-    /** The segment ends with its footer. */
-    FOOT,
-    /** The file ends inside a batch. */
-    SHORT,
-    /** What stands there is no batch of this log. */
+    /** A valid footer. */
+    FOOTER,
+    /** The end of the file, inside a batch. */
+    INCOMPLETE,
+    /** Bytes that are not a valid continuation of the log. */
     CORRUPT
-  }
-
-  /** Sees every good batch. */
-  public interface Sink {
-    /**
-     * @param due the index entry that has to stand in front of the batch, or null
-     * @return what is wrong although the batch is good, or null
-     */
-    String passed(IndexEntry due) throws IOException;
   }
 
   private static final int BUFFER_BYTES = 128 * 1024;
@@ -44,172 +36,139 @@ public final class SegmentScanner {
   private final DiskFile file;
   private final long end;
   private final SegmentCursor cursor;
-  private final boolean verify;
-  private final ToLongFunction<ByteBuffer> logTime;
-  private final Sink sink;
+  private final boolean verifyChecksums;
+  private final Throttler throttler;
   private final CRC32C crc = new CRC32C();
   private final ByteBuffer buffer;
   private long bufferStart;
   private String reason;
+  private IndexEntry indexEntry;
   private SegmentFooter footer;
-  private long footEnd;
-  private int controlType = ControlKey.NO_TYPE;
+  private long footerEnd;
 
+  /** Scans from the cursor to file position {@code end}. */
   public SegmentScanner(
-      DiskFile file,
-      long end,
-      SegmentCursor cursor,
-      boolean verify,
-      ToLongFunction<ByteBuffer> logTime,
-      Sink sink) {
+      DiskFile file, long end, SegmentCursor cursor, boolean verifyChecksums, Throttler throttler) {
     this.file = file;
     this.end = end;
     this.cursor = cursor;
-    this.verify = verify;
-    this.logTime = logTime;
-    this.sink = sink;
-    long rest = Math.max(end - cursor.position, 0);
-    this.buffer = ByteBuffer.allocate((int) Math.min(BUFFER_BYTES, rest)).limit(0);
+    this.verifyChecksums = verifyChecksums;
+    this.throttler = throttler;
+    long remaining = Math.max(end - cursor.position(), 0);
+    this.buffer = ByteBuffer.allocate((int) Math.min(BUFFER_BYTES, remaining)).limit(0);
   }
 
-  /** Advances the cursor behind the last good batch below an index. */
-  public Verdict scan(long stopIndex) throws IOException {
-    while (cursor.index < stopIndex) {
-      long left = end - cursor.position;
-      if (left == 0) {
-        return Verdict.END;
-      }
-      if (left < BatchHeader.SIZE) {
-        return verdict(Verdict.SHORT, left + " bytes are left, a header has 61");
-      }
-      cursor.load(buffer, at(cursor.position, BatchHeader.SIZE));
-      String mismatch = cursor.mismatch();
-      if (mismatch != null) {
-        return verdict(Verdict.CORRUPT, mismatch);
-      }
-      int size = cursor.headerSize();
-      if (size > left) {
-        return verdict(Verdict.SHORT, left + " bytes are left of a batch of " + size);
-      }
-      int type = cursor.headerIsControl() ? controlType(size) : ControlKey.NO_TYPE;
+  public Result next() throws IOException {
+    long remaining = end - cursor.position();
+    if (remaining == 0) {
+      return stop(Result.END, "end of the segment");
+    }
+    if (remaining < BatchHeader.SIZE) {
+      return stop(Result.INCOMPLETE, "incomplete batch header of " + remaining + " bytes");
+    }
+    cursor.load(buffer, fill(cursor.position(), BatchHeader.SIZE));
+    String mismatch = cursor.mismatch();
+    if (mismatch != null) {
+      return stop(Result.CORRUPT, mismatch);
+    }
+    int size = (int) BatchHeader.sizeInBytes(cursor.header(), 0);
+    if (size > remaining) {
+      return stop(Result.INCOMPLETE, "incomplete batch: " + remaining + " of " + size + " bytes");
+    }
+    long logTime = -1;
+    if (BatchHeader.isControl(cursor.header(), 0)) {
+      int length = Math.min(size, buffer.capacity());
+      ByteBuffer batch = buffer.slice(fill(cursor.position(), length), length);
+      int type = ControlBatch.typeOf(batch);
       if (type == ControlType.SEGMENT_FOOTER.code()) {
-        return footer(size);
+        return readFooter(size);
       }
-      Verdict bad = pass(size, type);
-      if (bad != null) {
-        return bad;
+      if (type == ControlType.SEGMENT_HEADER.code()) {
+        return stop(Result.CORRUPT, "unexpected segment header");
       }
+      logTime = ControlBatch.logTimeOf(batch);
     }
-    return Verdict.STOPPED;
+    if (cursor.headerTerm() < cursor.term()) {
+      return stop(Result.CORRUPT, "term " + cursor.headerTerm() + " after term " + cursor.term());
+    }
+    if (verifyChecksums && !checksumMatches(size)) {
+      return stop(Result.CORRUPT, "the checksum does not match");
+    }
+    indexEntry = cursor.advance(logTime);
+    return Result.ENTRY;
   }
 
-  private Verdict pass(int size, int type) throws IOException {
-    if (cursor.headerTerm() < cursor.term) {
-      return verdict(
-          Verdict.CORRUPT, "term " + cursor.headerTerm() + " behind term " + cursor.term);
-    }
-    if (type == ControlType.SEGMENT_HEADER.code()) {
-      return verdict(Verdict.CORRUPT, "a segment head inside a segment");
-    }
-    controlType = type;
-    long position = cursor.position;
-    if (verify && !checksumMatches(position, size)) {
-      return verdict(Verdict.CORRUPT, "the checksum does not match");
-    }
-    IndexEntry due = cursor.advance();
-    if (type == ControlType.TIME.code() && size <= buffer.capacity()) {
-      cursor.passTime(logTime.applyAsLong(buffer.slice(at(position, size), size)));
-    }
-    String wrong = sink.passed(due);
-    return wrong == null ? null : verdict(Verdict.CORRUPT, wrong);
-  }
-
-  private int controlType(int size) throws IOException {
-    int wanted = Math.min(size, ControlKey.MAX_BYTES);
-    int at = at(cursor.position, wanted);
-    return ControlKey.typeOf(buffer, at, at + wanted);
-  }
-
-  private Verdict footer(int size) throws IOException {
+  private Result readFooter(int size) throws IOException {
     ByteBuffer batch = ByteBuffer.allocate(size);
-    if (!file.readFully(batch, cursor.position)) {
-      return verdict(Verdict.SHORT, "the footer ends early");
-    }
+    read(batch, cursor.position());
     SegmentFooter found;
     try {
-      found = SegmentFooter.decode(batch.flip());
+      found = SegmentFooter.decode(batch);
     } catch (InvalidBatchException e) {
-      return verdict(Verdict.CORRUPT, "the footer is damaged: " + e.getMessage());
+      return stop(Result.CORRUPT, "corrupt segment footer: " + e.getMessage());
     }
-    if (found == null
-        || found.lastIndex() != cursor.index - 1
-        || found.nextOffset() != cursor.offset) {
-      return verdict(Verdict.CORRUPT, "the footer is not that of what stands before it");
+    if (found == null || !found.nextSegment().equals(cursor.nextSegment())) {
+      return stop(Result.CORRUPT, "the footer does not match the last entry");
     }
     footer = found;
-    footEnd = (long) cursor.position + size;
-    return found.chain() == cursor.chain
-        ? Verdict.FOOT
-        : verdict(Verdict.CORRUPT, "headers do not match the CRC chain of the footer");
+    footerEnd = (long) cursor.position() + size;
+    return found.chain() == cursor.chain()
+        ? stop(Result.FOOTER, "segment footer")
+        : stop(Result.CORRUPT, "the batch headers do not match the footer's CRC chain");
   }
 
-  private boolean checksumMatches(long position, int size) throws IOException {
+  private boolean checksumMatches(int size) throws IOException {
     crc.reset();
-    long from = position + BatchHeader.ATTRIBUTES_OFFSET;
-    long to = position + size;
+    long from = (long) cursor.position() + BatchHeader.ATTRIBUTES_OFFSET;
+    long to = (long) cursor.position() + size;
     while (from < to) {
-      int length = (int) Math.min(to - from, buffer.capacity());
-      // Takes what is there already before it reads on.
-      long buffered = bufferStart + buffer.limit() - from;
-      if (buffered > 0) {
-        length = (int) Math.min(length, buffered);
-      }
-      int at = at(from, length);
+      int at = fill(from, 1);
+      int length = (int) Math.min(to - from, buffer.limit() - at);
       crc.update(buffer.array(), at, length);
       from += length;
     }
     return (int) crc.getValue() == BatchHeader.crc(cursor.header(), 0);
   }
 
-  /** Where bytes of the file stand in the buffer. */
-  private int at(long position, int length) throws IOException {
+  /** Makes sure a file range is buffered and returns its position in the buffer. */
+  private int fill(long position, int length) throws IOException {
     if (position < bufferStart || position + length > bufferStart + buffer.limit()) {
-      buffer.clear().limit((int) Math.min(buffer.capacity(), end - position));
+      read(buffer.clear().limit((int) Math.min(buffer.capacity(), end - position)), position);
       bufferStart = position;
-      if (!file.readFully(buffer, position)) {
-        buffer.limit(0);
-        throw new IOException("the file became shorter than " + end + " bytes while it was read");
-      }
-      buffer.flip();
     }
     return (int) (position - bufferStart);
   }
 
-  private Verdict verdict(Verdict verdict, String why) {
-    reason = why;
-    return verdict;
+  private void read(ByteBuffer target, long position) throws IOException {
+    throttler.beforeRead(target.remaining());
+    if (!file.readFully(target, position)) {
+      throw new SegmentTruncatedException();
+    }
+    target.flip();
   }
 
-  /** Why it is short or corrupt. */
+  private Result stop(Result result, String newReason) {
+    reason = newReason;
+    return result;
+  }
+
+  /** Describes the last result other than {@code ENTRY}. */
   public String reason() {
     return reason;
   }
 
-  /** Type of the last good batch, {@link ControlKey#NO_TYPE} if it has records. */
-  public int controlType() {
-    return controlType;
+  /** Returns the index entry for the last log entry, or null if the sparse index skips it. */
+  public IndexEntry indexEntry() {
+    return indexEntry;
   }
 
-  /**
-   * With {@link Verdict#FOOT}, and when the footer ends the right batches and only the chain of
-   * their headers is another; else null.
-   */
+  /** Returns the footer once it is reached, even if its CRC chain differs; otherwise null. */
   public SegmentFooter footer() {
     return footer;
   }
 
-  /** Where {@link #footer} is not null: the position behind the footer. */
-  public long footEnd() {
-    return footEnd;
+  /** Returns the file position after the {@link #footer}. */
+  public long footerEnd() {
+    return footerEnd;
   }
 }

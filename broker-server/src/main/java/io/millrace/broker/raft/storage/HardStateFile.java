@@ -22,7 +22,7 @@ import java.util.List;
  *
  * <p>The file is preallocated with zeros, so that elections work on a full disk.
  */
-final class HardStateFile implements AutoCloseable {
+public final class HardStateFile implements AutoCloseable {
 
   static final int MAGIC = 0x4D52564A;
   static final short VERSION = 1;
@@ -39,7 +39,7 @@ final class HardStateFile implements AutoCloseable {
    * @param clean false: something that is no valid record follows, torn by a crash or damaged
    * @param readable false: the file is missing, or its header is not ours
    */
-  record Content(List<GroupRecord> records, long end, boolean clean, boolean readable) {
+  public record Content(List<GroupRecord> records, long end, boolean clean, boolean readable) {
     static final Content UNREADABLE = new Content(List.of(), 0, false, false);
 
     long lastSequence() {
@@ -109,7 +109,7 @@ final class HardStateFile implements AutoCloseable {
    *
    * @throws IOException if the read fails or the file has a newer format
    */
-  static Content read(Disk disk, Path path) throws IOException {
+  public static Content read(Disk disk, Path path) throws IOException {
     if (!disk.exists(path)) {
       return Content.UNREADABLE;
     }

@@ -4,6 +4,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.repair.SegmentRepair;
@@ -306,7 +307,8 @@ final class InPlaceRepair {
   private void showToOthers(long index) throws IOException {
     if (damagedLog == null || damagedLogSuspect != index) {
       close();
-      damagedLog = CorruptLog.scan(disk, spec.directory(), spec.identity(), listener, pacer, index);
+      damagedLog =
+          CorruptLog.scan(new LogInspector(disk, spec.directory(), spec.identity(), pacer), index);
       damagedLogSuspect = index;
     }
   }

@@ -5,6 +5,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.repair.SegmentRepair.Plan;
@@ -74,11 +75,7 @@ final class RangeRepair {
     this.others = others;
     this.repair =
         new SegmentRepair(
-            disk,
-            spec.directory(),
-            spec.identity(),
-            listener,
-            pacer,
+            new LogInspector(disk, spec.directory(), spec.identity(), pacer),
             spec.logConfig().segmentBytes());
   }
 

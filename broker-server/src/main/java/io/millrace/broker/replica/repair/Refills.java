@@ -6,6 +6,7 @@ import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.ReplicaSpec;
@@ -138,7 +139,7 @@ public final class Refills implements AutoCloseable {
     // Before anything is moved: with the old mark in force what is gone would be damage.
     listener.lowerRecoveryPoint(new RecoveryPoint(0, 0, 0));
     CheckpointStore.open(disk, spec.directory()).quarantineAbove(-1);
-    new LogSalvage(disk, spec.directory(), spec.identity(), listener, Throttler.NONE)
+    new LogSalvage(new LogInspector(disk, spec.directory(), spec.identity(), Throttler.NONE))
         .quarantineFrom(0);
   }
 

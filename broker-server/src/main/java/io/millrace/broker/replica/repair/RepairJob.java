@@ -8,6 +8,7 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.LogFormatException;
@@ -106,7 +107,8 @@ final class RepairJob {
     this.bootChanged = bootChanged;
     this.leaseNanos = leaseNanos;
     this.holders = holders;
-    this.salvage = new LogSalvage(disk, spec.directory(), spec.identity(), listener, this::pace);
+    this.salvage =
+        new LogSalvage(new LogInspector(disk, spec.directory(), spec.identity(), this::pace));
     this.ownLog = new OwnLog(disk, votes, spec, listener, salvage, failedAbove);
     this.rangeRepair =
         new RangeRepair(disk, spec, listener, this::pace, peers, diskSpace, this::others);

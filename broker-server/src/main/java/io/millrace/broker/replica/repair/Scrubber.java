@@ -98,7 +98,7 @@ public final class Scrubber implements AutoCloseable {
       // Once more: what is cut off or deleted in the middle of the reading looks like damage.
       return bad == null || damageIn(replica, segment) == null
           ? null
-          : new CorruptLogException(segment, bad.index(), bad.index(), false, bad.reason());
+          : new CorruptLogException(segment, bad.index(), bad.reason());
     } catch (LogFormatException e) {
       return e;
     } catch (NoSuchFileException e) {
@@ -115,8 +115,7 @@ public final class Scrubber implements AutoCloseable {
   private CorruptRange damageIn(Replica replica, Path segment) throws IOException {
     PartitionLog log = replica.log();
     long synced = log.recoveryPoint().index();
-    SegmentVerifier verifier = new SegmentVerifier(disk, this::beforeRead, replica::logTimeOf);
-    SegmentReport report = verifier.verify(segment, SegmentVerifier.Patience.NONE);
+    SegmentReport report = SegmentVerifier.verify(disk, segment, this::beforeRead);
     checked.add(report.fileBytes());
     for (CorruptRange bad : report.corrupt()) {
       if (bad.index() <= Math.min(synced, log.recoveryPoint().index())

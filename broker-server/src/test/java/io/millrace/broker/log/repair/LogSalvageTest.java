@@ -14,6 +14,7 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.LogScript;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.SegmentName;
@@ -61,7 +62,7 @@ class LogSalvageTest {
   }
 
   private LogSalvage salvage() {
-    return new LogSalvage(disk, DIRECTORY, LogScript.IDENTITY, LogListener.NONE, Throttler.NONE);
+    return new LogSalvage(new LogInspector(disk, DIRECTORY, LogScript.IDENTITY, Throttler.NONE));
   }
 
   private List<Path> segments() {
@@ -113,7 +114,7 @@ class LogSalvageTest {
   void aMissingSegmentEndsTheLog() throws IOException {
     Path missing = segments().get(1);
     disk.lose(missing);
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("does not go on");
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("are missing");
     assertKeeps(SegmentName.parse(missing).firstIndex() - 1);
   }
 
@@ -158,7 +159,8 @@ class LogSalvageTest {
       first = begin <= synced ? begin : first;
     }
 
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("whose fsync failed");
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
+        .contains("an fsync failed after entry");
     assertKeeps(first - 1);
   }
 
@@ -168,7 +170,7 @@ class LogSalvageTest {
     List<Path> segments = segments();
     long first = SegmentName.parse(segments.get(2)).firstIndex();
     LogSalvage.Result result = salvage().run(first + 1);
-    assertThat(result.reason()).contains("whose fsync failed");
+    assertThat(result.reason()).contains("an fsync failed after entry");
     assertThat(result.quarantined()).hasSize(segments.size() - 2);
     assertKeeps(first - 1);
   }
@@ -188,7 +190,7 @@ class LogSalvageTest {
         new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
     assertThatThrownBy(
             () ->
-                new LogSalvage(disk, DIRECTORY, other, LogListener.NONE, Throttler.NONE)
+                new LogSalvage(new LogInspector(disk, DIRECTORY, other, Throttler.NONE))
                     .run(LogSalvage.ALL_SYNCED))
         .isInstanceOf(LogFormatException.class);
     assertThat(disk.allContent()).isEqualTo(before);

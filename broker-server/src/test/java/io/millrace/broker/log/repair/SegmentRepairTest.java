@@ -8,11 +8,11 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.LogScript;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.SegmentRepair.Plan;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -72,12 +72,7 @@ class SegmentRepairTest {
 
   private SegmentRepair repair() {
     return new SegmentRepair(
-        disk,
-        DIRECTORY,
-        LogScript.IDENTITY,
-        new LogScript(1, FsyncPolicy.OS, 1500),
-        bytes -> {},
-        1500);
+        new LogInspector(disk, DIRECTORY, LogScript.IDENTITY, bytes -> {}), 1500);
   }
 
   private static long firstOf(Path segment) {
@@ -300,7 +295,7 @@ class SegmentRepairTest {
     LogIdentity other =
         new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
     SegmentRepair repair =
-        new SegmentRepair(disk, DIRECTORY, other, LogListener.NONE, bytes -> {}, 1500);
+        new SegmentRepair(new LogInspector(disk, DIRECTORY, other, bytes -> {}), 1500);
     assertThatThrownBy(() -> repair.plan(1)).isInstanceOf(LogFormatException.class);
   }
 
@@ -310,11 +305,7 @@ class SegmentRepairTest {
     disk.flip(segments.get(1), pristine.get(segments.get(1)).length / 2, 3);
     try (CorruptLog log =
         CorruptLog.scan(
-            disk,
-            DIRECTORY,
-            LogScript.IDENTITY,
-            new LogScript(1, FsyncPolicy.OS, 1500),
-            bytes -> {},
+            new LogInspector(disk, DIRECTORY, LogScript.IDENTITY, bytes -> {}),
             firstOf(segments.get(1)))) {
       assertThat(log.gaps()).hasSize(1);
       SegmentRepair.Gap gap = log.gaps().get(0);

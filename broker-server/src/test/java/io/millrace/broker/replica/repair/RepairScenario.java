@@ -16,6 +16,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -182,7 +183,7 @@ final class RepairScenario implements KillPoints.Life {
     copy.createDirectory(DIRECTORY);
     disk.allContent().forEach((path, content) -> copy.put(path, content.array()));
     return CorruptLog.scan(
-        copy, DIRECTORY, IDENTITY, LogListener.NONE, bytes -> {}, indexOf(segments.get(1)));
+        new LogInspector(copy, DIRECTORY, IDENTITY, bytes -> {}), indexOf(segments.get(1)));
   }
 
   private static PartitionLog openOn(SimulatedDisk on, RecoveryHint hint) throws IOException {

@@ -4,31 +4,40 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import org.xerial.snappy.Snappy;
+import org.xerial.snappy.SnappyError;
 
 /**
- * The framing of snappy-java, which Kafka's batches use. Read here and not by its SnappyInputStream
- * because that takes the memory that a block claims.
+ * Snappy in the framing of snappy-java, as Kafka uses it. {@code SnappyInputStream} is unsuitable
+ * because it allocates whatever size a block claims.
  *
  * <pre>
  *  0   8  magic    0x82 "SNAPPY" 0x00
  *  8   4  version  1
- * 12   4  oldest version that can read it  1
+ * 12   4  minimum compatible version  1
  * then blocks: i32 length, one raw snappy block
  * </pre>
  *
- * A stream without the magic is one raw block: some producers of Kafka's protocol send that. The
- * header may be repeated between blocks (streams written one after the other).
+ * <p>Input without the magic is one raw block, as some Kafka clients send. In concatenated streams
+ * the header repeats between blocks.
  */
-final class SnappyFraming {
+final class SnappyCodec implements Codec {
 
   private static final byte[] MAGIC = {(byte) 0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
   private static final int VERSION = 1;
   private static final int HEADER_BYTES = 16;
   private static final int BLOCK_BYTES = 32 << 10;
 
-  private SnappyFraming() {}
+  SnappyCodec() {
+    try {
+      Snappy.maxCompressedLength(0);
+    } catch (SnappyError e) {
+      // snappy-java has its own error type for a native library that fails to load.
+      throw new LinkageError(e.getMessage(), e);
+    }
+  }
 
-  static void compress(byte[] source, int from, int length, BoundedOutput out) throws IOException {
+  @Override
+  public void compress(byte[] source, int from, int length, BoundedOutput out) throws IOException {
     out.write(MAGIC, 0, MAGIC.length);
     out.writeInt(VERSION);
     out.writeInt(VERSION);
@@ -41,8 +50,8 @@ final class SnappyFraming {
     }
   }
 
-  /** Null when the result is over {@code maxBytes}. */
-  static ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
+  @Override
+  public ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
       throws IOException {
     int end = from + length;
     BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);
@@ -59,7 +68,7 @@ final class SnappyFraming {
       int bytes = end - at < Integer.BYTES ? -1 : in.getInt(at);
       at += Integer.BYTES;
       if (bytes < 0 || bytes > end - at) {
-        throw new IOException("snappy block of " + bytes + " bytes is not whole");
+        throw new IOException("snappy block of " + bytes + " bytes is truncated");
       }
       if (!append(source, at, bytes, out)) {
         return null;
@@ -74,12 +83,12 @@ final class SnappyFraming {
         && Arrays.equals(source, at, at + MAGIC.length, MAGIC, 0, MAGIC.length);
   }
 
-  /** Decompresses one block; false when it is over the limit. */
+  /** Decompresses one block. Returns false if it exceeds the limit. */
   private static boolean append(byte[] source, int at, int bytes, BoundedBytes out)
       throws IOException {
     int blockBytes = bytes == 0 ? -1 : Snappy.uncompressedLength(source, at, bytes);
     if (blockBytes < 0) {
-      throw new IOException("snappy block of " + bytes + " bytes states no valid length");
+      throw new IOException("snappy block of " + bytes + " bytes has an invalid length");
     }
     if (!out.ensureRemaining(blockBytes)) {
       return false;

@@ -1,27 +1,30 @@
 package io.millrace.protocol.batch;
 
 import java.io.IOException;
+import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.zip.CRC32;
 import java.util.zip.DataFormatException;
+import java.util.zip.GZIPOutputStream;
 import java.util.zip.Inflater;
 
 /**
- * Reads the gzip format (RFC 1952), members one after the other included. Not with GZIPInputStream,
- * which calls itself for every member: a batch of many empty members would overflow the stack.
+ * Gzip (RFC 1952), including concatenated members. {@code GZIPInputStream} is unsuitable because it
+ * recurses for each member, so many empty members would overflow the stack.
  *
  * <pre>
  *  0  2  magic       1f 8b
  *  2  1  method      8 = deflate
  *  3  1  flags       2 header checksum, 4 extra field, 8 name, 16 comment
  *  4  6  time, extra flags, operating system
- *  then, by flag: extra field (u16 length), name and comment (0 at the end), u16 checksum
+ *  then, by flag: extra field (u16 length), name and comment (zero-terminated), u16 checksum
  *  then the deflate stream, u32 CRC-32 and u32 size of the content, little endian
  * </pre>
  */
-final class GzipFormat {
+final class GzipCodec implements Codec {
 
+  private static final int STREAM_BUFFER_BYTES = 8 << 10;
   private static final int HEADER_BYTES = 10;
   private static final int TRAILER_BYTES = 8;
   private static final int MAGIC = 0x8B1F;
@@ -31,10 +34,15 @@ final class GzipFormat {
   private static final int FLAG_NAME = 8;
   private static final int FLAG_COMMENT = 16;
 
-  private GzipFormat() {}
+  @Override
+  public void compress(byte[] source, int from, int length, BoundedOutput out) throws IOException {
+    try (OutputStream gzip = new GZIPOutputStream(out, STREAM_BUFFER_BYTES)) {
+      gzip.write(source, from, length);
+    }
+  }
 
-  /** Null when the result is over the limit. */
-  static ByteBuffer decompress(byte[] bytes, int from, int length, int maxBytes)
+  @Override
+  public ByteBuffer decompress(byte[] bytes, int from, int length, int maxBytes)
       throws IOException {
     ByteBuffer in = ByteBuffer.wrap(bytes, from, length).order(ByteOrder.LITTLE_ENDIAN);
     BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);
@@ -49,7 +57,7 @@ final class GzipFormat {
       } while (in.hasRemaining());
       return out.toBuffer();
     } catch (DataFormatException e) {
-      throw new IOException("no valid deflate stream: " + e.getMessage(), e);
+      throw new IOException("invalid deflate stream: " + e.getMessage(), e);
     } finally {
       inflater.end();
     }
@@ -84,7 +92,7 @@ final class GzipFormat {
     inflater.setInput(in);
     while (!inflater.finished()) {
       boolean full = out.remaining() == 0 && !out.ensureRemaining(1);
-      // With the limit reached, only the end of the stream may still come.
+      // At the limit, any further output means that the data is too large.
       byte[] target = full ? new byte[1] : out.array();
       int written =
           full ? inflater.inflate(target) : inflater.inflate(target, out.size(), out.remaining());
@@ -92,7 +100,7 @@ final class GzipFormat {
         return false;
       }
       if (written == 0 && !inflater.finished()) {
-        throw new IOException("deflate stream ends too early");
+        throw new IOException("truncated deflate stream");
       }
       out.advance(written);
     }
@@ -118,7 +126,7 @@ final class GzipFormat {
 
   private static void need(ByteBuffer in, int bytes) throws IOException {
     if (in.remaining() < bytes) {
-      throw new IOException("gzip stream ends too early");
+      throw new IOException("truncated gzip stream");
     }
   }
 }

@@ -1,16 +1,20 @@
-package io.millrace.protocol.batch;
+package io.millrace.tools.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.common.Compression;
 import io.millrace.common.Header;
-import io.millrace.protocol.batch.BatchFields.Field;
+import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.tools.log.BatchAnnotator.Field;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-class BatchFieldsTest {
+class BatchAnnotatorTest {
 
   private static byte[] bytes(String text) {
     return text.getBytes(StandardCharsets.UTF_8);
@@ -37,9 +41,9 @@ class BatchFieldsTest {
             ControlBatch.encode(ControlType.NO_OP.code(), new byte[0]),
             ControlBatch.encode(ControlType.COMMIT.code(), bytes("content")))) {
       int at = 0;
-      for (Field field : BatchFields.of(batch, 10, 10_000)) {
-        if (!field.decompressed()) {
-          assertThat(field.offset()).as(field.name()).isEqualTo(at);
+      for (Field field : BatchAnnotator.annotate(batch, 0)) {
+        if (field.depth() == 0) {
+          assertThat(Integer.parseInt(field.position())).as(field.name()).isEqualTo(at);
           at += field.bytes();
         }
       }
@@ -49,29 +53,29 @@ class BatchFieldsTest {
 
   @Test
   void fieldsSayWhatTheyMean() throws InvalidBatchException {
-    List<Field> fields = BatchFields.of(batch(Compression.NONE), 10, 10_000);
+    List<Field> fields = BatchAnnotator.annotate(batch(Compression.NONE), 0);
     assertThat(named(fields, "producerId"))
-        .isEqualTo(new Field(0, 43, 8, "0000000000000007", "producerId", "7", false));
-    assertThat(named(fields, "lastOffsetDelta").value()).isEqualTo("1: last offset 1");
+        .isEqualTo(new Field(0, "43", 8, "0000000000000007", "producerId", "7"));
+    assertThat(named(fields, "lastOffsetDelta").value()).isEqualTo("1");
     assertThat(named(fields, "key").value()).isEqualTo("'key'");
     assertThat(named(fields, "headerValueLength").value()).isEqualTo("-1, null");
     assertThat(named(fields, "maxTimestamp").value()).isEqualTo("1003, 1970-01-01T00:00:01.003Z");
-    assertThat(named(fields, "crc").value()).endsWith(": matches");
+    assertThat(named(fields, "crc").value()).contains("CRC-32C");
 
-    List<Field> packed = BatchFields.of(batch(Compression.ZSTD), 1, 10_000);
+    List<Field> packed = BatchAnnotator.annotate(batch(Compression.ZSTD), 0);
     assertThat(named(packed, "records").value()).startsWith("zstd, ").contains("decompressed");
     assertThat(packed.stream().filter(field -> field.name().equals("key"))).hasSize(1);
-    assertThat(named(packed, "key").decompressed()).isTrue();
+    assertThat(named(packed, "key").position()).startsWith("+");
   }
 
   @Test
   void bytesArePrintedWithoutHarm() {
-    assertThat(BatchFields.printable(null, 10)).isEqualTo("null");
-    assertThat(BatchFields.printable(bytes("a'b\\\n\r\t\u001b[2J"), 20))
+    assertThat(PrintableBytes.format(null, 10)).isEqualTo("null");
+    assertThat(PrintableBytes.format(bytes("a'b\\\n\r\t\u001b[2J"), 20))
         .isEqualTo("'a\\'b\\\\\\n\\r\\t\\u001b[2J'");
-    assertThat(BatchFields.printable(bytes("h\u00e4llo"), 2)).isEqualTo("'h'.. (6 bytes)");
-    assertThat(BatchFields.printable(new byte[] {(byte) 0xff, 1, 2}, 2))
+    assertThat(PrintableBytes.format(bytes("h\u00e4llo"), 2)).isEqualTo("'h'.. (6 bytes)");
+    assertThat(PrintableBytes.format(new byte[] {(byte) 0xff, 1, 2}, 2))
         .isEqualTo("0xff01.. (3 bytes)");
-    assertThat(BatchFields.printable(new byte[0], 2)).isEqualTo("''");
+    assertThat(PrintableBytes.format(new byte[0], 2)).isEqualTo("''");
   }
 }

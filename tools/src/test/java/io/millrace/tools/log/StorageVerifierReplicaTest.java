@@ -1,12 +1,10 @@
-package io.millrace.broker;
+package io.millrace.tools.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
-import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.io.ReadOnlyDisk;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -16,15 +14,14 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
-import io.millrace.broker.log.inspect.LogProblem;
-import io.millrace.broker.log.inspect.LogProblem.Severity;
-import io.millrace.broker.log.inspect.SegmentVerifier.Patience;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.HardStateInspector;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.protocol.batch.Crc32c;
+import io.millrace.tools.log.LogProblem.Severity;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -39,19 +36,21 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(60)
-class ReplicaVerifierTest {
+class StorageVerifierReplicaTest {
 
   private static final UUID TOPIC = new UUID(5, 6);
 
   @TempDir Path parent;
   private final Disk disk = new LocalDisk();
+  private final StorageVerifier verifier =
+      new StorageVerifier(LocalDisk.readOnly(), Throttler.NONE, () -> {});
   private Path data;
   private Path directory;
 
   @BeforeEach
   void write() throws IOException {
     data = parent.resolve("data");
-    DataDirectory.format(disk, data, "shop", 1, List.of(1));
+    BrokerStorage.format(disk, data, "shop", 1, List.of(1));
     directory = data.resolve("topics").resolve(TOPIC + "-0");
     try (PartitionLog log = open()) {
       for (int i = 1; i <= 10; i++) {
@@ -75,8 +74,8 @@ class ReplicaVerifierTest {
         .write(Checkpoint.newBuilder().setIndex(index).setTerm(term).build());
   }
 
-  private ReplicaVerifier.Report verify() throws IOException {
-    return new ReplicaVerifier(new ReadOnlyDisk(), Throttler.NONE, Patience.NONE).verify(directory);
+  private StorageVerifier.Report verify() throws IOException {
+    return verifier.verifyReplica(directory);
   }
 
   private void finds(Severity severity, String text) throws IOException {
@@ -92,26 +91,22 @@ class ReplicaVerifierTest {
   void checkpointsOfThisLogAreFine() throws IOException {
     checkpoint(5, 1);
     checkpoint(10, 4);
-    ReplicaVerifier.Report report = verify();
+    StorageVerifier.Report report = verify();
     assertThat(report.problems()).isEmpty();
-    assertThat(report.checkpointIndex()).isEqualTo(10);
-    assertThat(report.log().nextIndex()).isEqualTo(11);
+
+    assertThat(report.nextIndex()).isEqualTo(11);
   }
 
   @Test
   void aCheckpointBeyondTheLogIsDamage() throws IOException {
     checkpoint(11, 4);
-    finds(
-        Severity.CORRUPTION,
-        "the checkpoint at entry 11 of term 4 is beyond the log, which ends with 10");
+    finds(Severity.CORRUPTION, "the checkpoint at entry 11 is beyond the last entry, 10");
   }
 
   @Test
   void aCheckpointOfAnotherTermIsDamage() throws IOException {
     checkpoint(5, 4);
-    finds(
-        Severity.CORRUPTION,
-        "the checkpoint at entry 5 of term 4 contradicts the log, which has term 1");
+    finds(Severity.CORRUPTION, "the checkpoint at entry 5 has term 4, expected 1");
   }
 
   @Test
@@ -140,7 +135,7 @@ class ReplicaVerifierTest {
             new LogProblem(
                 Severity.NEWER_FORMAT,
                 directory.resolve("checkpoint.0"),
-                "format version 2, this version knows 1"));
+                LogFormatException.newerVersion(directory.resolve("checkpoint.0"), 2, 1)));
   }
 
   @Test
@@ -149,11 +144,9 @@ class ReplicaVerifierTest {
       log.reset(20, 12);
       log.append(List.of(new BatchEntry(20, 5, TestBatches.records(1, 100, 1, 1))));
     }
-    finds(
-        Severity.CORRUPTION,
-        "the log begins with entry 20 and no checkpoint holds what was before");
+    finds(Severity.CORRUPTION, "no readable checkpoint covers the entries before 20");
     checkpoint(10, 4);
-    finds(Severity.CORRUPTION, "is followed by nothing: the log begins with 20");
+    finds(Severity.CORRUPTION, "no readable checkpoint covers the entries before 20");
     checkpoint(19, 4);
     assertThat(verify().problems()).isEmpty();
   }
@@ -168,9 +161,7 @@ class ReplicaVerifierTest {
     try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
       votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(12, 1, 0)));
     }
-    finds(
-        Severity.CORRUPTION,
-        "the votes files say that entry 12 was synced, but the log ends with 10");
+    finds(Severity.CORRUPTION, "entry 12 was synced, but the log ends at 10");
   }
 
   @Test
@@ -182,37 +173,29 @@ class ReplicaVerifierTest {
       votes.saveVote("g", 3, "b1:0:0");
     }
     byte[] after = Files.readAllBytes(b);
-    assertThat(HardStateInspector.verify(disk, raft, Patience.NONE).problems()).isEmpty();
+    assertThat(verifier.verifyHardState(raft).problems()).isEmpty();
 
     Files.write(b, before);
-    HardStateInspector.Report report = HardStateInspector.verify(disk, raft, Patience.NONE);
+    StorageVerifier.Report report = verifier.verifyHardState(raft);
     assertThat(report.problems())
         .singleElement()
         .satisfies(
             problem -> {
               assertThat(problem.severity()).isEqualTo(Severity.WARNING);
-              assertThat(problem.text())
-                  .startsWith("it has 0 records up to number 0, votes.a has 1");
+              assertThat(problem.text()).startsWith("the two hard state files differ");
             });
-    assertThat(report.preferred().latest().get("g").getTerm()).isEqualTo(3);
 
     report =
-        HardStateInspector.verify(
-            disk,
-            raft,
-            attempt -> {
-              Files.write(b, after);
-              return true;
-            });
+        new StorageVerifier(disk, Throttler.NONE, () -> Files.write(b, after))
+            .verifyHardState(raft);
     assertThat(report.problems()).as("the second write came").isEmpty();
 
     byte[] newer = after.clone();
     newer[5] = 2;
     ByteBuffer.wrap(newer).putShort(6, (short) Crc32c.of(newer, 0, 6));
     Files.write(b, newer);
-    assertThat(HardStateInspector.verify(disk, raft, Patience.NONE).problems())
+    assertThat(verifier.verifyHardState(raft).problems())
         .containsExactly(
-            new LogProblem(
-                Severity.NEWER_FORMAT, b, "format version 2, this version knows up to 1"));
+            new LogProblem(Severity.NEWER_FORMAT, b, LogFormatException.newerVersion(b, 2, 1)));
   }
 }

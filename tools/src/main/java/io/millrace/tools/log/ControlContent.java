@@ -1,0 +1,102 @@
+package io.millrace.tools.log;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Message;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.log.inspect.SegmentReader;
+import io.millrace.broker.log.segment.SegmentFooter;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.raft.message.GroupConfiguration;
+import io.millrace.broker.state.message.GroupCommandsEntry;
+import io.millrace.broker.state.message.LogStartEntry;
+import io.millrace.broker.state.message.ProducerExpireEntry;
+import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlRecord;
+import java.nio.ByteBuffer;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+
+/** The decoded value of a control batch, as nested maps, lists and scalars. */
+record ControlContent(String type, Map<String, Object> fields) {
+  private static final int UUID_BYTES = 16;
+  private static final int MAX_SHOWN_BYTES = 40;
+
+  /** Decodes the control record that a reader has just returned. */
+  static ControlContent of(ControlRecord record, SegmentReader reader)
+      throws InvalidProtocolBufferException {
+    ByteString value = record.value();
+    if (record.type() == null || record.version() != ControlBatch.KEY_VERSION) {
+      return new ControlContent("type " + record.code(), Map.of("value", plain(value)));
+    }
+    return new ControlContent(
+        record.type().name(),
+        switch (record.type()) {
+          case SEGMENT_HEADER -> fields(reader.header());
+          case SEGMENT_FOOTER -> fields(reader.footer());
+          case CONF -> fields(GroupConfiguration.parseFrom(value));
+          case TIME -> fields(TimeEntry.parseFrom(value));
+          case LOG_START -> fields(LogStartEntry.parseFrom(value));
+          case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));
+          case METADATA -> fields(MetadataCommand.parseFrom(value));
+          case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
+          case CLEAN_POINT, NO_OP -> Map.of();
+        });
+  }
+
+  private static Map<String, Object> fields(SegmentHeader header) {
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("cluster", header.identity().clusterId());
+    fields.put("topic", header.identity().topicId().toString());
+    fields.put("partition", header.identity().partition());
+    fields.put("firstIndex", header.name().firstIndex());
+    fields.put("baseOffset", header.name().baseOffset());
+    fields.put("logTime", header.logTime());
+    return fields;
+  }
+
+  private static Map<String, Object> fields(SegmentFooter footer) {
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("lastIndex", footer.lastIndex());
+    fields.put("nextOffset", footer.nextOffset());
+    fields.put("maxTimestamp", footer.maxTimestamp());
+    fields.put("firstLogTime", footer.firstLogTime());
+    fields.put("lastLogTime", footer.lastLogTime());
+    fields.put("recordBytes", footer.recordBytes());
+    fields.put("chain", String.format("%08x", footer.chain()));
+    fields.put("terms", footer.epochs().toString());
+    return fields;
+  }
+
+  private static Map<String, Object> fields(Message message) {
+    var fields = new LinkedHashMap<String, Object>();
+    message.getAllFields().forEach((field, value) -> fields.put(field.getJsonName(), plain(value)));
+    return fields;
+  }
+
+  private static Object plain(Object value) {
+    if (value instanceof List<?> list) {
+      return list.stream().map(ControlContent::plain).toList();
+    }
+    if (value instanceof Message message) {
+      return fields(message);
+    }
+    if (value instanceof ByteString bytes) {
+      ByteBuffer buffer = bytes.asReadOnlyByteBuffer();
+      return bytes.size() == UUID_BYTES
+          ? new UUID(buffer.getLong(), buffer.getLong()).toString()
+          : PrintableBytes.format(bytes.toByteArray(), MAX_SHOWN_BYTES);
+    }
+    return value instanceof Number || value instanceof Boolean ? value : value.toString();
+  }
+
+  @Override
+  public String toString() {
+    var line = new StringBuilder(type);
+    fields.forEach((name, value) -> line.append(' ').append(name).append('=').append(value));
+    return line.toString();
+  }
+}
