@@ -6,6 +6,7 @@ import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.protocol.message.PeerHelloRequest;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -26,7 +27,7 @@ class KnownPeersTest {
   private DataDirectory directory;
 
   private KnownPeers format(Integer... initialVoters) throws IOException {
-    DataDirectory.format(disk, path, "shop", 1, List.of(initialVoters));
+    BrokerStorage.format(disk, path, "shop", 1, List.of(initialVoters));
     directory = DataDirectory.open(disk, path, 1, "shop");
     return KnownPeers.open(disk, directory);
   }
@@ -92,7 +93,7 @@ class KnownPeersTest {
   @Test
   void readsFilesWithoutIndexes() throws IOException {
     format(1, 2, 3);
-    new MirroredProperties(disk, directory.raft().resolve("peers"), 1)
+    new MirroredProperties(disk, directory.raft().resolve("peers"))
         .write(Map.of("2", OLD.toString()));
     assertAcceptsOnly(KnownPeers.open(disk, directory), OLD);
   }
