@@ -14,8 +14,8 @@
     <module>client-java/shaded</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
-    <module>broker-server/embedded</module>
     <module>tools</module>
+    <module>broker-server/embedded</module>
     <module>examples</module>
   </modules>
 
@@ -93,6 +93,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-broker</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-cli</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
@@ -290,7 +295,6 @@
           <configuration>
             <doclint>all,-missing</doclint>
             <quiet>true</quiet>
-            <legacyMode>true</legacyMode>
             <detectOfflineLinks>false</detectOfflineLinks>
           </configuration>
           <executions>

@@ -34,12 +34,22 @@
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>millrace-client-core</artifactId>
+      <artifactId>millrace-cli</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>ch.qos.logback</groupId>
       <artifactId>logback-classic</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.tngtech.archunit</groupId>
+      <artifactId>archunit</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -139,6 +149,9 @@
         <artifactId>maven-failsafe-plugin</artifactId>
         <configuration>
           <classesDirectory>${project.build.outputDirectory}</classesDirectory>
+          <systemPropertyVariables>
+            <millrace.version>${project.version}</millrace.version>
+          </systemPropertyVariables>
           <classpathDependencyExcludes>
             <classpathDependencyExclude>org.slf4j:slf4j-simple</classpathDependencyExclude>
           </classpathDependencyExcludes>
@@ -159,6 +172,13 @@
         <dependency>
           <groupId>io.millrace</groupId>
           <artifactId>millrace-broker</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-cli</artifactId>
           <version>${project.version}</version>
           <type>test-jar</type>
           <scope>test</scope>

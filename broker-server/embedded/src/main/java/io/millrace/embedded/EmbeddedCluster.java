@@ -1,9 +1,8 @@
 package io.millrace.embedded;
 
+import com.alipay.sofa.jraft.Node;
 import io.millrace.broker.Broker;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.config.PeerTlsFiles;
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -14,10 +13,10 @@ import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -27,6 +26,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,12 +34,24 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * One to five brokers inside this JVM, on free ports of the loopback interface.
+ * A cluster of real brokers inside this JVM, for tests. The brokers listen on free loopback ports.
  *
- * <p>Owns: the brokers and, unless a directory was given, a temporary directory that goes with
- * {@link #close}. A broker that is started again keeps its identity and data, not its port.
+ * <pre>{@code
+ * try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start();
+ *     MillraceClient client = MillraceClient.connect(cluster.bootstrapServers())) {
+ *   client.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
+ *   cluster.kill(cluster.leaderOf("orders", 0));
+ *   // The client fails over to the new leader.
+ * }
+ * }</pre>
  *
- * <p>Threads: one at a time.
+ * <p>Broker ids start at 1. A restarted broker keeps its data but gets a new port, which clients
+ * learn from the other brokers. The brokers print only errors, to standard error; set the system
+ * property {@code millrace.log.level=info} to see more.
+ *
+ * <p>This class is not thread-safe.
+ *
+ * @see EmbeddedMillrace
  */
 public final class EmbeddedCluster implements AutoCloseable {
 
@@ -50,149 +62,106 @@ public final class EmbeddedCluster implements AutoCloseable {
   private static final long POLL_MILLIS = 10;
   private static final long START_MILLIS = 30_000;
 
-  /**
-   * How to make a cluster.
-   *
-   * @param brokers 1, 3 or 5
-   * @param directory parent of the brokers' directories; null = a temporary one
-   * @param disks the disk of each broker, by id
-   * @param electionTimeoutMillis of every Raft group; small values make tests quick
-   * @param peerTls files of each broker, by id, for TLS between them; gives null = plain text
-   * @param retention when what topics hold no longer is looked for and deleted
-   * @param scrubIntervalMillis pause before each pass through all logs that looks for damage
-   */
-  public record Options(
-      int brokers,
-      Path directory,
-      IntFunction<Disk> disks,
-      int electionTimeoutMillis,
-      IntFunction<PeerTlsFiles> peerTls,
-      RetentionTimes retention,
-      long scrubIntervalMillis) {
+  static final int DEFAULT_ELECTION_TIMEOUT_MILLIS = 600;
 
-    public static final int DEFAULT_ELECTION_TIMEOUT_MILLIS = 600;
+  static {
+    // The build relocates these keys together with SLF4J, so they affect only the brokers.
+    System.setProperty(
+        "org.slf4j.simpleLogger.defaultLogLevel",
+        System.getProperty("millrace.log.level", "error"));
+    System.setProperty("org.slf4j.simpleLogger.log." + Node.class.getPackageName(), "off");
+  }
 
-    public Options {
+  /** Configures and starts a cluster. */
+  public static final class Builder {
+    private final Map<String, IntFunction<?>> settings = new TreeMap<>();
+    private int brokers = 3;
+    private Path directory;
+    private IntFunction<Disk> disks = id -> new LocalDisk();
+
+    private Builder() {}
+
+    /** Sets the number of brokers: 1, 3 or 5. Default: 3. */
+    public Builder brokers(int brokers) {
       if (brokers != 1 && brokers != 3 && brokers != 5) {
-        throw new IllegalArgumentException(
-            brokers + " brokers: an embedded cluster has 1, 3 or 5, so that one more is no loss");
+        throw new IllegalArgumentException("brokers must be 1, 3 or 5, but is " + brokers);
       }
+      this.brokers = brokers;
+      return this;
     }
 
-    public static Options of(int brokers) {
-      return new Options(
-          brokers,
-          null,
-          id -> new LocalDisk(),
-          DEFAULT_ELECTION_TIMEOUT_MILLIS,
-          id -> null,
-          RetentionTimes.DEFAULT,
-          21_600_000);
+    /** Keeps the data in this directory, where a later cluster can reopen it. */
+    public Builder directory(Path directory) {
+      this.directory = directory;
+      return this;
     }
 
-    public Options withDisks(IntFunction<Disk> newDisks) {
-      return new Options(
-          brokers,
-          directory,
-          newDisks,
-          electionTimeoutMillis,
-          peerTls,
-          retention,
-          scrubIntervalMillis);
+    /** Sets a key of {@code broker.properties} on every broker. */
+    public Builder setting(String key, Object value) {
+      return perBrokerSetting(key, id -> value);
     }
 
-    public Options withDirectory(Path newDirectory) {
-      return new Options(
-          brokers,
-          newDirectory,
-          disks,
-          electionTimeoutMillis,
-          peerTls,
-          retention,
-          scrubIntervalMillis);
+    /** Sets a key by broker id, each time the broker starts. A null value keeps the default. */
+    Builder perBrokerSetting(String key, IntFunction<?> values) {
+      settings.put(key, values);
+      return this;
     }
 
-    public Options withPeerTls(IntFunction<PeerTlsFiles> newPeerTls) {
-      return new Options(
-          brokers,
-          directory,
-          disks,
-          electionTimeoutMillis,
-          newPeerTls,
-          retention,
-          scrubIntervalMillis);
+    /** Supplies each broker's disk, for fault injection. */
+    Builder disks(IntFunction<Disk> disks) {
+      this.disks = disks;
+      return this;
     }
 
-    public Options withElectionTimeoutMillis(int newElectionTimeoutMillis) {
-      return new Options(
-          brokers,
-          directory,
-          disks,
-          newElectionTimeoutMillis,
-          peerTls,
-          retention,
-          scrubIntervalMillis);
-    }
-
-    public Options withRetention(RetentionTimes newRetention) {
-      return new Options(
-          brokers,
-          directory,
-          disks,
-          electionTimeoutMillis,
-          peerTls,
-          newRetention,
-          scrubIntervalMillis);
-    }
-
-    public Options withScrubIntervalMillis(long newScrubIntervalMillis) {
-      return new Options(
-          brokers,
-          directory,
-          disks,
-          electionTimeoutMillis,
-          peerTls,
-          retention,
-          newScrubIntervalMillis);
+    /**
+     * Starts the brokers and waits until they have formed a cluster.
+     *
+     * @throws IOException if a data directory or a port cannot be opened
+     */
+    public EmbeddedCluster start() throws IOException {
+      EmbeddedCluster cluster = new EmbeddedCluster(this);
+      boolean started = false;
+      try {
+        cluster.format();
+        for (int id : cluster.members) {
+          cluster.start(id);
+        }
+        cluster.awaitMetadataLeader(START_MILLIS);
+        cluster.await("registration of all brokers", START_MILLIS, cluster::allRegistered);
+        started = true;
+        return cluster;
+      } finally {
+        if (!started) {
+          cluster.close();
+        }
+      }
     }
   }
 
-  private final Options options;
+  private final int initialBrokers;
+  private final Map<String, IntFunction<?>> overrides;
+  private final IntFunction<Disk> disks;
   private final Path directory;
   private final boolean temporary;
 
-  /** All that belong to it, running or not: those that it began with, and those that joined. */
+  /** The initial brokers and those added later, whether running or not. */
   private final TreeSet<Integer> members = new TreeSet<>();
 
   private String clusterId = "embedded-" + UUID.randomUUID();
   private final Map<Integer, Broker> brokers = new TreeMap<>();
   private final List<String> fatalErrors = new ArrayList<>();
 
-  private EmbeddedCluster(Options options, Path directory, boolean temporary) {
-    this.options = options;
-    this.directory = directory;
-    this.temporary = temporary;
+  private EmbeddedCluster(Builder builder) throws IOException {
+    initialBrokers = builder.brokers;
+    overrides = Map.copyOf(builder.settings);
+    disks = builder.disks;
+    temporary = builder.directory == null;
+    directory = temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory;
   }
 
-  /** Formats and starts all brokers; returns when every broker is registered and known to all. */
-  public static EmbeddedCluster start(Options options) throws IOException {
-    boolean temporary = options.directory() == null;
-    Path directory =
-        temporary ? Files.createTempDirectory("millrace-embedded") : options.directory();
-    EmbeddedCluster cluster = new EmbeddedCluster(options, directory, temporary);
-    boolean started = false;
-    try {
-      cluster.format();
-      cluster.members.forEach(cluster::startQuietly);
-      cluster.awaitMetadataLeader(START_MILLIS);
-      cluster.await("registration of all brokers", START_MILLIS, cluster::allRegistered);
-      started = true;
-      return cluster;
-    } finally {
-      if (!started) {
-        cluster.close();
-      }
-    }
+  /** Returns a builder for three brokers in a temporary directory. */
+  public static Builder builder() {
+    return new Builder();
   }
 
   private void format() throws IOException {
@@ -201,14 +170,14 @@ public final class EmbeddedCluster implements AutoCloseable {
     members.addAll(ids());
     findEarlierBrokers();
     for (int id : ids()) {
-      Disk disk = options.disks().apply(id);
+      Disk disk = disks.apply(id);
       if (!DataDirectory.isFormatted(disk, dataDirectory(id))) {
         BrokerStorage.format(disk, dataDirectory(id), clusterId, id, ids());
       }
     }
   }
 
-  /** In a directory that is used again. */
+  /** Adopts the brokers of a directory that an earlier cluster used. */
   private void findEarlierBrokers() throws IOException {
     List<Path> names;
     try (Stream<Path> files = Files.list(directory)) {
@@ -218,7 +187,7 @@ public final class EmbeddedCluster implements AutoCloseable {
       Matcher broker = BROKER_DIRECTORY.matcher(name.toString());
       if (broker.matches()) {
         int id = Integer.parseInt(broker.group(1));
-        String cluster = DataDirectory.clusterOf(options.disks().apply(id), dataDirectory(id));
+        String cluster = DataDirectory.clusterOf(disks.apply(id), dataDirectory(id));
         if (cluster != null) {
           clusterId = cluster;
           members.add(id);
@@ -227,25 +196,24 @@ public final class EmbeddedCluster implements AutoCloseable {
     }
   }
 
-  /** The brokers that it began with. */
+  /** Returns the ids of the initial brokers. */
   public List<Integer> ids() {
-    return IntStream.rangeClosed(1, options.brokers()).boxed().toList();
+    return IntStream.rangeClosed(1, initialBrokers).boxed().toList();
   }
 
   public Path dataDirectory(int id) {
     return directory.resolve("broker-" + id);
   }
 
-  /** The secret that the brokers share. */
-  public Path secretFile() {
+  Path secretFile() {
     return directory.resolve("cluster.secret");
   }
 
-  public String clusterId() {
+  String clusterId() {
     return clusterId;
   }
 
-  /** Makes one more broker and starts it; returns when all running brokers know it. */
+  /** Adds a new broker, and waits until all running brokers know it. */
   public void join(int id) throws IOException {
     formatToJoin(id);
     start(id);
@@ -255,20 +223,17 @@ public final class EmbeddedCluster implements AutoCloseable {
         () -> brokers.values().stream().allMatch(b -> b.metadata().state().broker(id) != null));
   }
 
-  /**
-   * Throws away all that a broker has that does not run; its next start is that of an empty broker,
-   * which gets everything anew.
-   */
+  /** Deletes a stopped broker's data. After its next start it resyncs from the other brokers. */
   public void wipe(int id) throws IOException {
     if (brokers.containsKey(id)) {
-      throw new IllegalStateException("broker " + id + " runs");
+      throw new IllegalStateException("broker " + id + " is running; stop or kill it first");
     }
     deleteTree(dataDirectory(id));
     formatToJoin(id);
   }
 
   private void formatToJoin(int id) {
-    BrokerStorage.format(options.disks().apply(id), dataDirectory(id), clusterId, id, List.of());
+    BrokerStorage.format(disks.apply(id), dataDirectory(id), clusterId, id, List.of());
     members.add(id);
   }
 
@@ -280,21 +245,13 @@ public final class EmbeddedCluster implements AutoCloseable {
     }
   }
 
-  private void startQuietly(int id) {
-    try {
-      start(id);
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    }
-  }
-
-  /** Starts one broker that does not run. */
+  /** Starts a stopped broker. It rejoins the cluster in the background. */
   public void start(int id) throws IOException {
     if (brokers.containsKey(id)) {
-      throw new IllegalStateException("broker " + id + " runs already");
+      throw new IllegalStateException("broker " + id + " is already running");
     }
 
-    Disk disk = options.disks().apply(id);
+    Disk disk = disks.apply(id);
     Properties settings = new Properties();
     settings.setProperty("broker.id", String.valueOf(id));
     settings.setProperty("listen", HOST + ":0");
@@ -302,20 +259,16 @@ public final class EmbeddedCluster implements AutoCloseable {
     settings.setProperty("cluster.secret.file", String.valueOf(secretFile()));
     settings.setProperty("append.inflight.bytes", String.valueOf(HEAP_PER_BROKER / 4));
     settings.setProperty(
-        "raft.election.timeout.millis", String.valueOf(options.electionTimeoutMillis()));
-    settings.setProperty("scrub.interval.millis", String.valueOf(options.scrubIntervalMillis()));
-    settings.setProperty(
-        "retention.check.interval.millis", String.valueOf(options.retention().checkMillis()));
-    settings.setProperty(
-        "segment.delete.delay.millis", String.valueOf(options.retention().deleteDelayMillis()));
+        "raft.election.timeout.millis", String.valueOf(DEFAULT_ELECTION_TIMEOUT_MILLIS));
     settings.setProperty("disk.low.bytes", String.valueOf(diskLowBytes(disk)));
     settings.setProperty("faults.allowed", "true");
-    PeerTlsFiles tls = options.peerTls().apply(id);
-    if (tls != null) {
-      settings.setProperty("peer.tls.certificate", tls.certificate().toString());
-      settings.setProperty("peer.tls.key", tls.key().toString());
-      settings.setProperty("peer.tls.trust", tls.trust().toString());
-    }
+    overrides.forEach(
+        (key, values) -> {
+          Object value = values.apply(id);
+          if (value != null) {
+            settings.setProperty(key, value.toString());
+          }
+        });
     BrokerConfig config = BrokerConfig.of(settings, HEAP_PER_BROKER);
     Broker started = Broker.start(config, disk, this::fatal);
     brokers.put(id, started);
@@ -336,21 +289,20 @@ public final class EmbeddedCluster implements AutoCloseable {
     fatalErrors.add(reason);
   }
 
-  /** Less than a server keeps free: a test's files are small, and so may be its disk. */
+  /** Lower than a server's threshold, because a test may run on a small disk. */
   private long diskLowBytes(Disk disk) throws IOException {
     return Math.min(LOW_DISK_BYTES, Math.max(1 << 20, disk.totalBytes(directory) / 10));
   }
 
-  /** What brokers reported as reason why they must not go on. */
+  /** Returns the fatal errors that have halted brokers. A test should expect none. */
   public synchronized List<String> fatalErrors() {
     return List.copyOf(fatalErrors);
   }
 
-  /** The running broker with this id. */
-  public Broker broker(int id) {
+  Broker broker(int id) {
     Broker broker = brokers.get(id);
     if (broker == null) {
-      throw new IllegalStateException("broker " + id + " does not run");
+      throw new IllegalStateException("broker " + id + " is not running");
     }
     return broker;
   }
@@ -359,44 +311,55 @@ public final class EmbeddedCluster implements AutoCloseable {
     return brokers.containsKey(id);
   }
 
-  /** Addresses of the running brokers, for a client. */
+  /** Returns the {@code host:port} addresses of the running brokers. */
   public List<String> bootstrap() {
     return brokers.keySet().stream().map(this::addressOf).toList();
   }
 
-  /** Host and port of a running broker. */
+  /** Returns {@link #bootstrap} as a comma-separated value for {@code bootstrap.servers}. */
+  public String bootstrapServers() {
+    return String.join(",", bootstrap());
+  }
+
+  /** Returns the {@code host:port} address of a running broker. */
   public String addressOf(int id) {
     InetSocketAddress address = broker(id).address();
     return address.getHostString() + ":" + address.getPort();
   }
 
-  /** Stops one broker cleanly. */
+  /** Shuts a broker down cleanly, after transferring its leaderships. */
   public void stop(int id) {
     broker(id).close();
     brokers.remove(id);
   }
 
-  /** Ends one broker at once, as far as that can be done inside a JVM: nobody hears from it. */
+  /** Stops a broker abruptly, like a process crash. Data in the page cache survives. */
   public void kill(int id) {
     broker(id).kill();
     brokers.remove(id);
   }
 
-  /**
-   * Cuts one broker off from the others; clients still reach it. As every fault here, until {@link
-   * #heal} or the end of the broker.
-   */
+  /** Partitions a broker from its peers until {@link #heal}. Clients can still reach it. */
   public void isolate(int id) {
     members.stream().filter(peer -> peer != id).forEach(broker(id).faults()::isolateFrom);
   }
 
-  /** Swallows what one broker sends to the other; what comes back is heard. */
-  public void cutOneWay(int from, int to) {
+  /** Drops the messages from one broker to another until {@link #heal}. */
+  public void blockOneWay(int from, int to) {
     broker(from).faults().set(to, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
   }
 
-  /** Makes messages between one broker and all others late or lost, in both directions. */
-  public void slow(int id, Flow flow) {
+  /**
+   * Delays the messages between a broker and its peers by the latency plus a random jitter, and
+   * drops a percentage of them, until {@link #heal}.
+   */
+  public void slow(int id, Duration latency, Duration jitter, double lossPercent) {
+    Flow flow =
+        new Flow(
+            false,
+            Math.toIntExact(latency.toMillis()),
+            Math.toIntExact(jitter.toMillis()),
+            lossPercent);
     for (int peer : members) {
       if (peer != id) {
         broker(id).faults().set(peer, new NetworkFaults.Link(flow, flow));
@@ -404,12 +367,12 @@ public final class EmbeddedCluster implements AutoCloseable {
     }
   }
 
-  /** Ends every fault. */
+  /** Removes all network faults. */
   public void heal() {
     brokers.values().forEach(broker -> broker.faults().heal());
   }
 
-  /** Broker id of a partition's leader as the running brokers know it; 0 = none. */
+  /** Returns the id of a partition's leader, or 0 if no running broker is known to lead it. */
   public int leaderOf(String topic, int partition) {
     for (Broker broker : brokers.values()) {
       MetadataResponse response =
@@ -425,8 +388,8 @@ public final class EmbeddedCluster implements AutoCloseable {
     return 0;
   }
 
-  /** Waits until some running broker leads the metadata group and has a majority in contact. */
-  public void awaitMetadataLeader(long maxMillis) {
+  /** Waits until the metadata Raft group has a leader that is in contact with a majority. */
+  void awaitMetadataLeader(long maxMillis) {
     await(
         "leader of the metadata group",
         maxMillis,
@@ -435,15 +398,15 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private boolean allRegistered() {
     return brokers.values().stream()
-        .allMatch(b -> b.metadata().state().brokers().size() >= options.brokers());
+        .allMatch(b -> b.metadata().state().brokers().size() >= initialBrokers);
   }
 
-  /** Waits for a condition, polling. */
-  public void await(String what, long maxMillis, java.util.function.BooleanSupplier condition) {
+  /** Polls until the condition holds, and throws {@code IllegalStateException} on timeout. */
+  void await(String what, long maxMillis, BooleanSupplier condition) {
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     while (!condition.getAsBoolean()) {
       if (System.nanoTime() - deadline > 0) {
-        throw new IllegalStateException("not within the time: " + what + ",  " + maxMillis + " ms");
+        throw new IllegalStateException("Timed out after " + maxMillis + " ms waiting for " + what);
       }
       try {
         TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
@@ -454,10 +417,10 @@ public final class EmbeddedCluster implements AutoCloseable {
     }
   }
 
-  /** Stops all brokers, cleanly, and deletes the temporary directory. */
+  /** Stops all brokers. Deletes the data unless the builder was given a directory. */
   @Override
   public void close() throws IOException {
-    // All stop: handing leaders over to brokers that stop next would only take time.
+    // Leadership transfers are pointless when every broker stops.
     for (Broker broker : new ArrayList<>(brokers.values())) {
       broker.closeWithoutHandOver();
     }

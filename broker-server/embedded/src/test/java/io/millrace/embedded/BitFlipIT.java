@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
@@ -290,7 +289,8 @@ class BitFlipIT extends DiskFaultCluster {
   /** Missing first segments must not be mistaken for retention. */
   @Test
   void restoresMissingFirstSegmentsAfterRetention() throws Exception {
-    retention = new RetentionTimes(100, 500);
+    retentionCheckMillis = 100;
+    deleteDelayMillis = 500;
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
     try (MillraceClient client = connect()) {
@@ -349,7 +349,8 @@ class BitFlipIT extends DiskFaultCluster {
   @ParameterizedTest
   @ValueSource(ints = {30, 30_000})
   void salvagesSuffixAfterRetention(int position) throws Exception {
-    retention = new RetentionTimes(100, 500);
+    retentionCheckMillis = 100;
+    deleteDelayMillis = 500;
     start(FsyncPolicy.ALWAYS, 300);
     TopicPartition partition = new TopicPartition(TOPIC, 0);
     produce(300);
@@ -369,7 +370,8 @@ class BitFlipIT extends DiskFaultCluster {
 
   @Test
   void salvagesSuffixIfFirstEntryIsCorruptEverywhere() throws Exception {
-    retention = new RetentionTimes(100, 500);
+    retentionCheckMillis = 100;
+    deleteDelayMillis = 500;
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
     for (int id : cluster.ids()) {

@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
@@ -41,8 +40,11 @@ class ByteLimitIT {
   @BeforeEach
   void start() throws IOException {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3).withRetention(new RetentionTimes(50, 1000)));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .setting("retention.check.interval.millis", 50)
+            .setting("segment.delete.delay.millis", 1000)
+            .start();
   }
 
   @AfterEach

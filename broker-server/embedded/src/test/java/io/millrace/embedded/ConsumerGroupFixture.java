@@ -43,7 +43,8 @@ abstract class ConsumerGroupFixture {
 
   @BeforeAll
   static void startCluster() throws Exception {
-    cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withElectionTimeoutMillis(1_000));
+    cluster =
+        EmbeddedCluster.builder().brokers(3).setting("raft.election.timeout.millis", 1_000).start();
     cluster.awaitMetadataLeader(30_000);
   }
 

@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -56,8 +55,9 @@ abstract class DiskFaultCluster {
   final Random random;
   final Map<Integer, SimulatedDisk> disks = new HashMap<>();
   final TreeMap<Long, String> acknowledged = new TreeMap<>();
-  RetentionTimes retention = RetentionTimes.DEFAULT;
-  int electionTimeoutMillis = EmbeddedCluster.Options.DEFAULT_ELECTION_TIMEOUT_MILLIS;
+  int retentionCheckMillis = 1000;
+  int deleteDelayMillis = 60_000;
+  int electionTimeoutMillis = EmbeddedCluster.DEFAULT_ELECTION_TIMEOUT_MILLIS;
   EmbeddedCluster cluster;
   private int sent;
 
@@ -76,13 +76,15 @@ abstract class DiskFaultCluster {
       disks.put(id, new SimulatedDisk(seed + id));
     }
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory)
-                .withDisks(disks::get)
-                .withRetention(retention)
-                .withElectionTimeoutMillis(electionTimeoutMillis)
-                .withScrubIntervalMillis(scrubMillis));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .disks(disks::get)
+            .setting("retention.check.interval.millis", retentionCheckMillis)
+            .setting("segment.delete.delay.millis", deleteDelayMillis)
+            .setting("raft.election.timeout.millis", electionTimeoutMillis)
+            .setting("scrub.interval.millis", scrubMillis)
+            .start();
     try (MillraceClient client = connect()) {
       TopicSpec topic =
           TopicSpec.builder(TOPIC)

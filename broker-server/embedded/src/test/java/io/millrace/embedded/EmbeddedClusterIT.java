@@ -32,7 +32,7 @@ class EmbeddedClusterIT {
 
   @BeforeEach
   void start() throws Exception {
-    cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
+    cluster = EmbeddedCluster.builder().brokers(3).start();
     client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
@@ -115,11 +115,11 @@ class EmbeddedClusterIT {
 
   @Test
   void aDirectoryThatIsUsedAgainHasAllItsBrokers(@TempDir Path directory) throws Exception {
-    EmbeddedCluster.Options options = EmbeddedCluster.Options.of(1).withDirectory(directory);
-    try (EmbeddedCluster first = EmbeddedCluster.start(options)) {
+    EmbeddedCluster.Builder options = EmbeddedCluster.builder().brokers(1).directory(directory);
+    try (EmbeddedCluster first = options.start()) {
       first.join(2);
     }
-    try (EmbeddedCluster again = EmbeddedCluster.start(options)) {
+    try (EmbeddedCluster again = options.start()) {
       assertThat(again.isRunning(2)).isTrue();
       again.join(3);
       again.stop(2);

@@ -108,11 +108,12 @@ class FailedFsyncIT {
           }
         });
     EmbeddedCluster cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory)
-                .withElectionTimeoutMillis(1000)
-                .withDisks(disks::get));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("raft.election.timeout.millis", 1000)
+            .disks(disks::get)
+            .start();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
       client.admin().createTopic(spec(policy)).get(30, TimeUnit.SECONDS);
       produceTwenty(cluster);

@@ -39,11 +39,12 @@ class FastElectionIT {
   @BeforeEach
   void start() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory)
-                .withDisks(id -> disk.disk())
-                .withElectionTimeoutMillis(ELECTION_TIMEOUT_MILLIS));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .disks(id -> disk.disk())
+            .setting("raft.election.timeout.millis", ELECTION_TIMEOUT_MILLIS)
+            .start();
     cluster.awaitMetadataLeader(WAIT_MILLIS);
     try (MillraceClient client = connect()) {
       client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(20, TimeUnit.SECONDS);

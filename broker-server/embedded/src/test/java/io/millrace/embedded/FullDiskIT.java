@@ -65,9 +65,7 @@ class FullDiskIT {
       disks.put(id, new SimulatedDisk(id));
       disks.get(id).capacity(DISK_BYTES);
     }
-    cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3).withDirectory(directory).withDisks(disks::get));
+    cluster = EmbeddedCluster.builder().brokers(3).directory(directory).disks(disks::get).start();
     create(TOPIC);
   }
 

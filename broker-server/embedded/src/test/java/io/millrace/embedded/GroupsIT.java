@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -93,10 +92,12 @@ class GroupsIT {
   @BeforeEach
   void start() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory)
-                .withRetention(new RetentionTimes(100, 500)));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("retention.check.interval.millis", 100)
+            .setting("segment.delete.delay.millis", 500)
+            .start();
     connect();
     wire = new GroupWire(cluster);
   }

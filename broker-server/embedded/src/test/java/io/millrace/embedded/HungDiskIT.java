@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
@@ -33,7 +32,8 @@ class HungDiskIT extends DiskFaultCluster {
   HungDiskIT() {
     super(11);
     electionTimeoutMillis = 5000; // Nobody else leads because the machine is busy.
-    retention = new RetentionTimes(RetentionTimes.MIN_CHECK_MILLIS, 60_000);
+    retentionCheckMillis = 50;
+    deleteDelayMillis = 60_000;
   }
 
   @Test

@@ -37,8 +37,7 @@ class IntervalSyncIT {
           }
         });
     try (EmbeddedCluster cluster =
-            EmbeddedCluster.start(
-                EmbeddedCluster.Options.of(1).withDirectory(directory).withDisks(id -> disk));
+            EmbeddedCluster.builder().brokers(1).directory(directory).disks(id -> disk).start();
         MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
         Producer<byte[], byte[]> producer = client.producer()) {
       for (String topic : new String[] {"orders", "payments"}) {

@@ -40,7 +40,7 @@ class MembershipIT {
   private static final Duration LIMIT = Duration.ofSeconds(60);
 
   private static EmbeddedCluster start(int brokers) throws Exception {
-    return EmbeddedCluster.start(EmbeddedCluster.Options.of(brokers));
+    return EmbeddedCluster.builder().brokers(brokers).start();
   }
 
   private static MillraceClient connect(EmbeddedCluster cluster) {
@@ -437,8 +437,9 @@ class MembershipIT {
   @Test
   void rejoinsFromACheckpointThatPredatesADiskReplacement() throws Exception {
     SimulatedDisk disk = new SimulatedDisk(1);
-    var options = EmbeddedCluster.Options.of(3).withDisks(id -> id == 3 ? disk : new LocalDisk());
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(options)) {
+    var options =
+        EmbeddedCluster.builder().brokers(3).disks(id -> id == 3 ? disk : new LocalDisk());
+    try (EmbeddedCluster cluster = options.start()) {
       cluster.await(
           "the registry", 30_000, () -> cluster.broker(3).metadata().state().brokers().size() == 3);
       cluster.stop(3); // Writes the checkpoint.

@@ -38,7 +38,8 @@ class MinorityIT {
 
   @BeforeEach
   void start() throws Exception {
-    cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withElectionTimeoutMillis(1000));
+    cluster =
+        EmbeddedCluster.builder().brokers(3).setting("raft.election.timeout.millis", 1000).start();
   }
 
   @AfterEach

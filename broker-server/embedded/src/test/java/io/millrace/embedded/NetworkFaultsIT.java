@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -62,8 +61,10 @@ class NetworkFaultsIT {
   @BeforeEach
   void start() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3).withElectionTimeoutMillis(ELECTION_MILLIS));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .setting("raft.election.timeout.millis", ELECTION_MILLIS)
+            .start();
     client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
     client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
     cluster.await("first leader", MOVE_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
@@ -206,10 +207,10 @@ class NetworkFaultsIT {
       long termBefore = newestTerm();
       load.takeLongestGapMillis();
       switch (cut) {
-        case LEADER_TO_ONE -> cluster.cutOneWay(leader, others.get(0));
-        case ONE_TO_LEADER -> cluster.cutOneWay(others.get(0), leader);
-        case LEADER_TO_ALL -> others.forEach(other -> cluster.cutOneWay(leader, other));
-        case ALL_TO_LEADER -> others.forEach(other -> cluster.cutOneWay(other, leader));
+        case LEADER_TO_ONE -> cluster.blockOneWay(leader, others.get(0));
+        case ONE_TO_LEADER -> cluster.blockOneWay(others.get(0), leader);
+        case LEADER_TO_ALL -> others.forEach(other -> cluster.blockOneWay(leader, other));
+        case ALL_TO_LEADER -> others.forEach(other -> cluster.blockOneWay(other, leader));
       }
       awaitAck(load, load.next());
       long gap = load.takeLongestGapMillis();
@@ -242,7 +243,7 @@ class NetworkFaultsIT {
       int leader = currentLeader();
       int slow = role == ReplicaRole.ROLE_LEADER ? leader : otherThan(leader);
       load.takeLongestGapMillis();
-      cluster.slow(slow, new Flow(false, 20, 10, 1));
+      cluster.slow(slow, Duration.ofMillis(20), Duration.ofMillis(10), 1);
       int from = load.next();
       await().atMost(Duration.ofSeconds(120)).until(() -> load.hasAcked(from + 600));
       load.stop(cluster);

@@ -90,7 +90,7 @@ class NewerFormatIT {
   @Test
   void refusesAndChangesNothing() throws Exception {
     try (EmbeddedCluster cluster =
-        EmbeddedCluster.start(EmbeddedCluster.Options.of(1).withDirectory(directory))) {
+        EmbeddedCluster.builder().brokers(1).directory(directory).start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
           Producer<byte[], byte[]> producer = client.producer()) {
         client.admin().createTopic(TopicSpec.of("t", 1, 1)).get(30, TimeUnit.SECONDS);

@@ -30,10 +30,13 @@ class OldSurvivorIT {
   private static final Duration LIMIT = Duration.ofSeconds(60);
   private static final String TOPIC = "orders";
 
-  /** The survivor missed elections and metadata changes. A client that saw those higher terms and indexes must still accept it as the leader. */
+  /**
+   * The survivor missed elections and metadata changes. A client that saw those higher terms and
+   * indexes must still accept it as the leader.
+   */
   @Test
   void clientsWithNewerMetadataFindSurvivor() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
       try (MillraceClient client =
               MillraceClient.connect(
                   ClientConfig.builder(cluster.bootstrap())
@@ -71,7 +74,7 @@ class OldSurvivorIT {
   /** Brokers that join later are metadata learners, with a full copy of the log. */
   @Test
   void recoversMetadataFromLearners() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
       cluster.join(4);
       cluster.join(5);
       try (MillraceClient client = connect(cluster, 4)) {

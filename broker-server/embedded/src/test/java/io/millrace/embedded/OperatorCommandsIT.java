@@ -21,7 +21,7 @@ class OperatorCommandsIT {
   /** With one broker down, each rebuild blocks while it waits for an in-sync majority. */
   @Test
   void blockedCommandsDoNotDelayOtherRequests() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
       cluster.awaitMetadataLeader(20_000);
       cluster.stop(3);
       try (RawClient client = connect(cluster.broker(1).address())) {

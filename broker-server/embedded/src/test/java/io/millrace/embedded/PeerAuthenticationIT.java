@@ -57,8 +57,8 @@ class PeerAuthenticationIT {
     }
   }
 
-  private void start(EmbeddedCluster.Options options) throws Exception {
-    cluster = EmbeddedCluster.start(options);
+  private void start(EmbeddedCluster.Builder options) throws Exception {
+    cluster = options.start();
     client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
@@ -111,7 +111,7 @@ class PeerAuthenticationIT {
   /** A single broker has no peers, so any parsed message would be unauthenticated. */
   @Test
   void parsesNoUnauthenticatedRaftMessage() throws Exception {
-    start(EmbeddedCluster.Options.of(1));
+    start(EmbeddedCluster.builder().brokers(1));
     long term = status(1).getReplicas(0).getTerm();
     String group = status(1).getReplicas(0).getGroup() + "-" + cluster.clusterId();
     RaftHeader vote = RaftHeader.newBuilder().setType(1).setGroup(group).build();
@@ -145,7 +145,7 @@ class PeerAuthenticationIT {
 
   @Test
   void rejectsABrokerWithTheWrongSecret() throws Exception {
-    start(EmbeddedCluster.Options.of(3).withDirectory(dir));
+    start(EmbeddedCluster.builder().brokers(3).directory(dir));
     client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
     produce("orders", 50);
     cluster.stop(3);
@@ -179,7 +179,16 @@ class PeerAuthenticationIT {
     files.put(1, own.withDnsName("broker-1"));
     files.put(2, own.withDnsName("broker-2"));
     files.put(3, own.withCommonName("broker-3"));
-    start(EmbeddedCluster.Options.of(3).withPeerTls(files::get));
+    start(
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .perBrokerSetting(
+                "peer.tls.certificate",
+                id -> files.get(id) == null ? null : files.get(id).certificate())
+            .perBrokerSetting(
+                "peer.tls.key", id -> files.get(id) == null ? null : files.get(id).key())
+            .perBrokerSetting(
+                "peer.tls.trust", id -> files.get(id) == null ? null : files.get(id).trust()));
     client.admin().createTopic(TopicSpec.of("orders", 3, 3)).get(30, TimeUnit.SECONDS);
     produce("orders", 3_000);
 

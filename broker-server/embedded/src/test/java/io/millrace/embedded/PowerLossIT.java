@@ -61,12 +61,13 @@ class PowerLossIT {
     for (int p = 0; p < PARTITIONS; p++) {
       acknowledged.add(new HashMap<>());
     }
-    EmbeddedCluster.Options options =
-        EmbeddedCluster.Options.of(3)
-            .withDirectory(directory)
-            .withElectionTimeoutMillis(600)
-            .withDisks(disks::get);
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(options)) {
+    EmbeddedCluster.Builder options =
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("raft.election.timeout.millis", 600)
+            .disks(disks::get);
+    try (EmbeddedCluster cluster = options.start()) {
       try (MillraceClient client = connect(cluster)) {
         client
             .admin()

@@ -87,7 +87,7 @@ class RecoveryIT {
 
   @Test
   void recoversFromSoleSurvivorAndReplacesOthers() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3))) {
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
       int acked;
       try (MillraceClient client = connect(cluster, 1)) {
         get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
@@ -142,7 +142,7 @@ class RecoveryIT {
   /** The other survivor is no longer a member, so it must learn of the recovery outside Raft. */
   @Test
   void otherSurvivorRejoinsRecoveredMetadataGroup() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(5))) {
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(5).start()) {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
@@ -194,7 +194,7 @@ class RecoveryIT {
   @Test
   void corruptSurvivorKeepsRecordsBeforeCorruption() throws Exception {
     try (EmbeddedCluster cluster =
-        EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withScrubIntervalMillis(300))) {
+        EmbeddedCluster.builder().brokers(3).setting("scrub.interval.millis", 300).start()) {
       try (MillraceClient client = connect(cluster, 1)) {
         get(
             client
@@ -226,7 +226,8 @@ class RecoveryIT {
             .until(() -> status(cluster, 1).getResync().getStep().startsWith("waiting"));
 
         String text = get(ClusterOperations.of(admin).recoverGroup(1, of("orders", ""))).getText();
-        Matcher kept = Pattern.compile(", offset (\\d+).*rest of the log is quarantined").matcher(text);
+        Matcher kept =
+            Pattern.compile(", offset (\\d+).*rest of the log is quarantined").matcher(text);
         assertThat(kept.find()).as(text).isTrue();
         long end = Long.parseLong(kept.group(1));
         assertThat(end).isBetween(60L, 130L);
@@ -279,7 +280,7 @@ class RecoveryIT {
 
   @Test
   void rejectsRecoveryOfGroupWithQuorum() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start();
         MillraceClient client = connect(cluster, 1)) {
       get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
       assertThatThrownBy(
@@ -299,7 +300,7 @@ class RecoveryIT {
 
   @Test
   void rebuildsReplicaOnlyWithInSyncMajority() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3));
+    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start();
         MillraceClient client = connect(cluster, 1)) {
       get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
       get(client.admin().createTopic(TopicSpec.of("single", 1, 1)));

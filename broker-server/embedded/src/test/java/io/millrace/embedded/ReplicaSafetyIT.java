@@ -49,10 +49,11 @@ class ReplicaSafetyIT {
   @BeforeEach
   void start() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory.resolve("brokers"))
-                .withElectionTimeoutMillis(1000));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory.resolve("brokers"))
+            .setting("raft.election.timeout.millis", 1000)
+            .start();
     try (MillraceClient client = connect()) {
       client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
     }

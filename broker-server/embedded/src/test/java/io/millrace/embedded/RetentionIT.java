@@ -3,7 +3,6 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.config.RetentionTimes;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
@@ -56,10 +55,12 @@ class RetentionIT {
   @BeforeEach
   void start() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3)
-                .withDirectory(directory)
-                .withRetention(new RetentionTimes(CHECK_MILLIS, DELETE_DELAY_MILLIS)));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("retention.check.interval.millis", CHECK_MILLIS)
+            .setting("segment.delete.delay.millis", DELETE_DELAY_MILLIS)
+            .start();
     connect();
   }
 

@@ -34,7 +34,7 @@ class TopicDeletionIT {
 
   @BeforeEach
   void start() throws Exception {
-    cluster = EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withDirectory(directory));
+    cluster = EmbeddedCluster.builder().brokers(3).directory(directory).start();
     cluster.awaitMetadataLeader(WAIT_MILLIS);
   }
 

@@ -1,15 +1,13 @@
-package io.millrace.tools;
+package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
-import java.lang.reflect.InvocationTargetException;
-import java.net.URL;
-import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -23,11 +21,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The programs of the documentation compile, and the one that needs no cluster runs. */
+/** Checks that the documentation's programs compile and that its links resolve. */
 @Timeout(120)
-class DocsExamplesTest {
+class DocumentationIT {
   private static final Pattern BLOCK = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
   private static final Pattern PUBLIC_CLASS = Pattern.compile("(?m)^public class (\\w+)");
+
+  private static final Pattern LINK = Pattern.compile("]\\((?!https?:)([^)#\\s]*)(?:#([^)]+))?\\)");
 
   @TempDir private Path directory;
 
@@ -63,15 +63,15 @@ class DocsExamplesTest {
     return programs;
   }
 
-  private Path compiled() throws IOException {
+  @Test
+  void programsCompile() throws IOException {
     Path classes = Files.createDirectories(directory.resolve("classes"));
     JavaCompiler compiler = ToolProvider.getSystemJavaCompiler();
     var found = new DiagnosticCollector<JavaFileObject>();
     List<Path> programs = programs();
     assertThat(programs)
         .extracting(program -> program.getFileName().toString())
-        .contains(
-            "EmbeddedTest.java", "KeyOrdered.java", "RetryAndDeadLetters.java", "Orders.java");
+        .contains("KeyOrdered.java", "RetryAndDeadLetters.java", "Orders.java");
     try (StandardJavaFileManager files = compiler.getStandardFileManager(found, null, null)) {
       compiler
           .getTask(
@@ -93,22 +93,36 @@ class DocsExamplesTest {
     assertThat(found.getDiagnostics())
         .filteredOn(each -> each.getKind() == Diagnostic.Kind.ERROR)
         .isEmpty();
-    return classes;
   }
 
   @Test
-  void allCompileAndTheEmbeddedOneRuns() throws Exception {
-    Path classes = compiled();
-
-    try (var loader =
-        new URLClassLoader(
-            new URL[] {classes.toUri().toURL()}, DocsExamplesTest.class.getClassLoader())) {
-      loader
-          .loadClass("EmbeddedTest")
-          .getMethod("main", String[].class)
-          .invoke(null, (Object) new String[0]);
-    } catch (InvocationTargetException e) {
-      throw new AssertionError("EmbeddedTest failed: " + e.getCause(), e.getCause());
+  void linksResolve() throws IOException {
+    List<Path> pages;
+    Path root = docs().getParent();
+    try (Stream<Path> files = Stream.concat(Files.walk(docs()), Files.list(root))) {
+      pages = files.filter(file -> file.toString().endsWith(".md")).toList();
     }
+    assertThat(pages).contains(root.resolve("README.md"));
+    List<String> broken = new ArrayList<>();
+    for (Path page : pages) {
+      Matcher link = LINK.matcher(Files.readString(page));
+      while (link.find()) {
+        Path target = link.group(1).isEmpty() ? page : page.resolveSibling(link.group(1));
+        String anchor = link.group(2);
+        if (!Files.exists(target) || (anchor != null && !anchors(target).contains(anchor))) {
+          broken.add(root.relativize(page) + ": " + link.group());
+        }
+      }
+    }
+    assertThat(broken).isEmpty();
+  }
+
+  private static List<String> anchors(Path page) throws IOException {
+    return Files.readAllLines(page).stream()
+        .filter(line -> line.startsWith("#"))
+        .map(
+            line ->
+                line.replaceAll("[^-\\w ]", "").strip().replace(' ', '-').toLowerCase(Locale.ROOT))
+        .toList();
   }
 }

@@ -1,4 +1,4 @@
-package io.millrace.tools.log;
+package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -10,7 +10,6 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
@@ -56,8 +55,8 @@ class LiveLogIT {
   @Test
   void whatIsBeingWrittenIsNoDamage() throws Exception {
     var terminal = new TestTerminal(directory.resolve("home"));
-    var options = EmbeddedCluster.Options.of(3).withDirectory(directory.resolve("brokers"));
-    try (EmbeddedCluster cluster = EmbeddedCluster.start(options)) {
+    var options = EmbeddedCluster.builder().brokers(3).directory(directory.resolve("brokers"));
+    try (EmbeddedCluster cluster = options.start()) {
       var stopping = new AtomicBoolean();
       var acked = new AtomicLong();
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));

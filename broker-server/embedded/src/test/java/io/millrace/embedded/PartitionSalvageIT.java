@@ -1,4 +1,4 @@
-package io.millrace.tools.partition;
+package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -12,7 +12,6 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
-import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
@@ -41,8 +40,11 @@ class PartitionSalvageIT {
   @Test
   void discardsUnrecoverableRecordsOnlyOnRequest() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3).withDirectory(directory).withScrubIntervalMillis(300));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("scrub.interval.millis", 300)
+            .start();
     try (EmbeddedCluster closing = cluster) {
       assertThat(closing.ids()).hasSize(3);
       produce(RECORDS, true);
@@ -82,8 +84,11 @@ class PartitionSalvageIT {
   @Test
   void permittedLossSurvivesRestarts() throws Exception {
     cluster =
-        EmbeddedCluster.start(
-            EmbeddedCluster.Options.of(3).withDirectory(directory).withScrubIntervalMillis(300));
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("scrub.interval.millis", 300)
+            .start();
     try (EmbeddedCluster closing = cluster) {
       assertThat(closing.ids()).hasSize(3);
       produce(RECORDS, true);

@@ -1,4 +1,4 @@
-package io.millrace.tools.partition;
+package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -10,7 +10,6 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.Crc32c;
 import io.millrace.tools.TestTerminal;
@@ -36,7 +35,7 @@ class PartitionVerifyIT {
   @Test
   void comparesEveryEntry() throws Exception {
     try (EmbeddedCluster cluster =
-        EmbeddedCluster.start(EmbeddedCluster.Options.of(3).withDirectory(directory))) {
+        EmbeddedCluster.builder().brokers(3).directory(directory).start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
           Producer<byte[], byte[]> producer =
               client.producer(ProducerConfig.builder().batchBytes(1000).build())) {

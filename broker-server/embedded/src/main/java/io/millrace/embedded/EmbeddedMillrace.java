@@ -1,0 +1,36 @@
+package io.millrace.embedded;
+
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/**
+ * Runs an {@link EmbeddedCluster} for a JUnit 5 test class. The cluster starts before the first
+ * test and closes after the last. Constructors, lifecycle methods and tests receive it as a
+ * parameter, including those of nested classes. The class fails if a broker halted with a fatal
+ * error.
+ *
+ * <pre>
+ * &#64;EmbeddedMillrace
+ * class BillingTest {
+ *   &#64;Test
+ *   void billsEveryOrder(EmbeddedCluster cluster) {
+ *     try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers())) {
+ *       ...
+ *     }
+ *   }
+ * }
+ * </pre>
+ */
+@Inherited
+@Target(ElementType.TYPE)
+@Retention(RetentionPolicy.RUNTIME)
+@ExtendWith(MillraceExtension.class)
+public @interface EmbeddedMillrace {
+
+  /** The number of brokers: 1, 3 or 5. */
+  int brokers() default 3;
+}

@@ -1,0 +1,153 @@
+package io.millrace.embedded;
+
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.tngtech.archunit.core.domain.JavaClass;
+import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaModifier;
+import com.tngtech.archunit.core.importer.ClassFileImporter;
+import java.io.FileInputStream;
+import java.io.FileOutputStream;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** The dependency rules of all modules. They are described in docs/architecture.md. */
+class ArchitectureTest {
+
+  /** The broker's layers, from top to bottom. */
+  private static final List<String> LAYERS =
+      Stream.of(
+              ("net api admin replica.. cluster.controller group cluster cluster.metadata"
+                      + " partition state raft.. peer security datadir log.. io config common")
+                  .split(" "))
+          .map(name -> "io.millrace.broker." + name)
+          .toList();
+
+  /** Main classes, without generated ones. */
+  private static final JavaClasses MAIN =
+      new ClassFileImporter()
+          .withImportOption(
+              file ->
+                  Stream.of("/test-classes/", "-tests.jar", "/message/").noneMatch(file::contains))
+          .importPackages("io.millrace");
+
+  @Test
+  void packagesHaveNoCycles() {
+    slices().matching("io.millrace.(**)").should().beFreeOfCycles().check(MAIN);
+  }
+
+  @Test
+  void packagesAreDocumented() {
+    assertThat(MAIN.stream().map(JavaClass::getPackageName).distinct())
+        .filteredOn(name -> !MAIN.contain(name + ".package-info"))
+        .isEmpty();
+  }
+
+  @Test
+  void brokerLayersDependOnlyOnLowerLayers() {
+    List<String> higher = new ArrayList<>(List.of("io.millrace.broker"));
+    for (String layer : LAYERS) {
+      forbid(layer, higher.toArray(String[]::new));
+      higher.add(layer);
+    }
+    classes()
+        .that()
+        .resideInAPackage("io.millrace.broker..")
+        .should()
+        .resideInAnyPackage(higher.toArray(String[]::new))
+        .check(MAIN);
+  }
+
+  @Test
+  void storageIsIndependentOfNetty() {
+    forbid("io.millrace.broker.log..", "io.netty..");
+    forbid("io.millrace.broker.io", "io.netty..");
+  }
+
+  @Test
+  void onlyReplicationUsesJRaft() {
+    noClasses()
+        .that()
+        .resideInAPackage("io.millrace.broker.*..")
+        .and()
+        .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
+        .should()
+        .dependOnClassesThat()
+        .resideInAPackage("com.alipay..")
+        .check(MAIN);
+  }
+
+  /** Fault tests inject failures through Disk, so no data may bypass it. */
+  @Test
+  void brokerAccessesDataThroughDisk() {
+    noClasses()
+        .that()
+        .resideInAPackage("io.millrace.broker..")
+        .and()
+        .resideOutsideOfPackages("..broker.config", "..broker.security")
+        .and()
+        .haveNameNotMatching(".*\\.(LocalDisk|LocalFile|DirectoryLock|DataDirectory)(\\$.*)?")
+        .should()
+        .accessClassesThat()
+        .belongToAnyOf(
+            Files.class, RandomAccessFile.class, FileOutputStream.class, FileInputStream.class)
+        .check(MAIN);
+  }
+
+  @Test
+  void everydayCommandsAreIndependentOfBenchmarks() {
+    noClasses()
+        .that()
+        .resideInAPackage("io.millrace.tools.*..")
+        .and()
+        .resideOutsideOfPackages("..bench..", "..fault..", "..quickstart")
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage("..tools.bench..", "..tools.fault..")
+        .check(MAIN);
+  }
+
+  @Test
+  void publicApiExposesNoInternalTypes() {
+    List<String> leaks = new ArrayList<>();
+    for (JavaClass type : MAIN) {
+      if (isApi(type) && type.getModifiers().contains(JavaModifier.PUBLIC)) {
+        type.getMembers().stream()
+            .filter(member -> member.getModifiers().contains(JavaModifier.PUBLIC))
+            .filter(
+                member ->
+                    member.getAllInvolvedRawTypes().stream().anyMatch(ArchitectureTest::isInternal))
+            .forEach(member -> leaks.add(member.getFullName()));
+        type.getAllClassesSelfIsAssignableTo().stream()
+            .filter(ArchitectureTest::isInternal)
+            .forEach(parent -> leaks.add(type.getName() + " extends " + parent.getName()));
+      }
+    }
+    assertThat(leaks).isEmpty();
+  }
+
+  private static boolean isApi(JavaClass type) {
+    return type.getName().matches("io\\.millrace\\.(client|common|embedded)\\.(?!internal).*");
+  }
+
+  private static boolean isInternal(JavaClass type) {
+    return !isApi(type) && type.getName().matches("(io\\.millrace|io\\.netty|com\\.google)\\..*");
+  }
+
+  private static void forbid(String from, String... to) {
+    noClasses()
+        .that()
+        .resideInAPackage(from)
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage(to)
+        .check(MAIN);
+  }
+}
