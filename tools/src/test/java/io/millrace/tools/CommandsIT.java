@@ -296,10 +296,15 @@ class CommandsIT {
     cluster.succeed("cluster", "wipe", "3");
     cluster.succeed("cluster", "start", "3");
     cluster.awaitHealthy();
+
+    // A healthy status means that broker 3 votes again, so the cluster survives another failure.
+    cluster.succeed("cluster", "kill", "1");
+    cluster.succeedWith("a\n", "produce", "wiped-orders");
+    cluster.succeed("topic", "delete", "wiped-orders");
   }
 
   @Test
-  void aSecondClusterOnTheSamePortsIsRejected() {
+  void rejectsSecondClusterOnTheSamePorts() {
     assertThat(
             cluster.fail(
                 "cluster",

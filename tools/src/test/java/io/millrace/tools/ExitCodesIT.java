@@ -36,6 +36,7 @@ class ExitCodesIT {
     command.addAll(List.of(args));
     var builder = new ProcessBuilder(command).redirectOutput(out).redirectError(err);
     builder.environment().put("MILLRACE_HOME", cluster.home().toString());
+    builder.environment().put("LC_ALL", "C");
     return builder.start();
   }
 
@@ -89,5 +90,23 @@ class ExitCodesIT {
     assertThat(code(start(full, err.toFile(), inGroup))).isEqualTo(ExitCodes.FAILED);
     assertThat(errors(err)).hasSize(1);
     assertThat(cluster.succeed(inGroup).out()).isEqualTo("one\ntwo\n");
+  }
+
+  @Test
+  void outputIsUtf8InTheCLocale() throws Exception {
+    cluster.succeed("topic", "create", "locale");
+    cluster.succeedWith("grün\n", "produce", "locale");
+    Path out = directory.resolve("locale.out");
+
+    assertThat(
+            code(
+                start(
+                    out.toFile(),
+                    directory.resolve("locale.err").toFile(),
+                    "consume",
+                    "locale",
+                    "--format=json")))
+        .isZero();
+    assertThat(Files.readString(out)).contains("grün");
   }
 }

@@ -221,18 +221,16 @@ class FaultsIT {
             () ->
                 assertThat(partition("(metadata)").get("health").getAsString())
                     .isEqualTo("broker " + isolated + " does not follow the leader"));
-    long startNanos = System.nanoTime();
 
     cluster.succeed(
         "topic",
         "create",
         "made-elsewhere",
+        "--request-timeout=15s",
         "--replicas",
         "1",
         "--bootstrap",
         "127.0.0.1:" + (cluster.basePort() + isolated - 1));
-
-    assertThat(Duration.ofNanos(System.nanoTime() - startNanos)).isLessThan(Duration.ofSeconds(15));
   }
 
   @Test

@@ -158,7 +158,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
     }
   }
 
-  private static int freePorts() throws IOException {
+  static int freePorts() throws IOException {
     // Start at a port that depends on the PID, so that parallel builds rarely collide.
     int range = LAST_PORT - FIRST_PORT;
     int start = (int) (ProcessHandle.current().pid() * 7 % range);
