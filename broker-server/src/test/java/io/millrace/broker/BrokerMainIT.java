@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A broker as a process: what it prints and how it ends. */
+/** Tests the output and exit status of a broker process. */
 @Timeout(90)
 class BrokerMainIT {
 
@@ -82,12 +82,12 @@ class BrokerMainIT {
   }
 
   @Test
-  void withoutAConfigurationItTellsTheUsage() throws Exception {
+  void printsUsageWithoutConfig() throws Exception {
     ends(start("--conf", "x"), 2, "millrace broker: usage: --config FILE");
   }
 
   @Test
-  void aTypoIsOneLine() throws Exception {
+  void reportsUnknownKeyInOneLine() throws Exception {
     Path config = config(0, "max.conections=5");
     ends(
         start("--config", config.toString()),
@@ -99,7 +99,7 @@ class BrokerMainIT {
   }
 
   @Test
-  void aMissingSecretIsOneLine() throws Exception {
+  void reportsMissingSecretInOneLine() throws Exception {
     Path config = config(0, "cluster.secret.file=");
     ends(
         start("--config", config.toString()), 1, "millrace broker: cluster.secret.file is missing");
@@ -107,7 +107,7 @@ class BrokerMainIT {
   }
 
   @Test
-  void anAddressInUseIsOneLine() throws Exception {
+  void reportsAddressInUse() throws Exception {
     try (ServerSocket other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       ends(
           start("--config", config(other.getLocalPort()).toString()),
@@ -117,7 +117,7 @@ class BrokerMainIT {
   }
 
   @Test
-  void aSecondStartNamesTheFirstAndTermEndsCleanly() throws Exception {
+  void locksDataDirectoryAndStopsCleanlyOnSigterm() throws Exception {
     Process first = start("--config", config(0).toString());
     BufferedReader output = new BufferedReader(new InputStreamReader(first.getInputStream()));
     String ready =

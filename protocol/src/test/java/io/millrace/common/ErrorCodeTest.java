@@ -1,8 +1,8 @@
 package io.millrace.common;
 
-import io.millrace.protocol.frame.Errors;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.protocol.frame.Errors;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -94,7 +94,7 @@ class ErrorCodeTest {
 
   @ParameterizedTest
   @EnumSource(ErrorCode.class)
-  void everyCodeIsFoundByItsNumberAndSaysWhatToDo(ErrorCode code) {
+  void everyCodeHasNumberOutcomeAndRemedy(ErrorCode code) {
     assertThat(ErrorCode.of(code.number())).isSameAs(code);
     assertThat(code.outcome()).isNotNull();
     assertThat(code.advice()).hasSizeGreaterThan(10).endsWith(".").doesNotContain("\n");
@@ -102,13 +102,13 @@ class ErrorCodeTest {
 
   @ParameterizedTest
   @ValueSource(ints = {-1, 37, 63, 64, 999, 1009, Integer.MAX_VALUE, Integer.MIN_VALUE})
-  void unknownNumberLeavesTheOutcomeOpen(int number) {
+  void unknownNumberHasUnknownOutcome(int number) {
     assertThat(ErrorCode.of(number)).isSameAs(ErrorCode.SERVER_ERROR);
     assertThat(ErrorCode.of(number).outcome()).isEqualTo(Outcome.UNKNOWN);
   }
 
   @Test
-  void tableInTheDocumentationIsTheSameList() throws Exception {
+  void documentationListsEveryCode() throws Exception {
     String expected =
         Arrays.stream(ErrorCode.values())
             .map(

@@ -169,7 +169,7 @@ class CommandsIT {
     JsonObject described =
         cluster.json("topic", "describe", "described", "--output", "json").getAsJsonObject();
     assertThat(described.get("fsync").getAsString()).isEqualTo("os");
-    assertThat(described.get("promise").getAsString()).isNotBlank();
+    assertThat(described.get("durability").getAsString()).isNotBlank();
     assertThat(described.getAsJsonArray("partitions")).hasSize(3);
     assertThat(cluster.succeed("topic", "list", "--output", "plain").out())
         .contains("described\t3\t3\tos\n");
@@ -366,10 +366,11 @@ class CommandsIT {
     assertThat(finished.out()).contains("\"lost\": 0", "\"duplicated\": 0", "\"reordered\": 0");
     assertThat(finished.out()).contains("ok: every acknowledged record is stored once");
 
-    assertRejected("--partitions says 3, but topic checked exists and has 4", "--partitions", "3");
-    assertRejected("--fsync says os, but topic checked exists and has always", "--fsync", "os");
     assertRejected(
-        "--retention-time says 3600000, but topic checked exists and has 0",
+        "--partitions is 3, but topic checked already exists with 4", "--partitions", "3");
+    assertRejected("--fsync is os, but topic checked already exists with always", "--fsync", "os");
+    assertRejected(
+        "--retention-time is 3600000, but topic checked already exists with 0",
         "--retention-time",
         "1h");
   }

@@ -63,7 +63,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Groups in a cluster whose leaders and coordinators change, at the level of the protocol. */
+/** Protocol-level tests of consumer groups during leader and coordinator changes. */
 @Timeout(1800)
 class GroupsIT {
 
@@ -72,14 +72,14 @@ class GroupsIT {
   private static final int PARTITIONS = 6;
   private static final long WAIT_MILLIS = 60_000;
 
-  /** Empty polls of one connection at a time. */
+  /** The number of concurrent empty polls per connection. */
   private static final int AT_ONCE = 20;
 
   private static final long PRODUCER = 4_711_000;
   private static final Comparator<OffsetFetchResult> BY_NAME =
       Comparator.comparing(OffsetFetchResult::getGroup);
 
-  /** -Dmillrace.group.transfers=1000 for the long run; a tenth of it are coordinator changes. */
+  /** Set -Dmillrace.group.transfers=1000 for a long run. A tenth are coordinator changes. */
   private static final int TRANSFERS = Integer.getInteger("millrace.group.transfers", 30);
 
   @TempDir Path directory;
@@ -134,8 +134,6 @@ class GroupsIT {
   private int holding() {
     return members.stream().mapToInt(member -> member.holds().size()).sum();
   }
-
-  // ------------------------------------------------------------------------------------ the test
 
   @Test
   void committedOffsetsNeverGoBackWhileLeadersAndCoordinatorsChange() throws Exception {
@@ -210,7 +208,7 @@ class GroupsIT {
     return result == null || result.hasError() ? -1 : result.getOffset();
   }
 
-  /** True when another broker leads then. */
+  /** Returns whether the leader has changed. */
   private boolean moveLeader(Random random) throws Exception {
     int partition = random.nextInt(PARTITIONS);
     int from = cluster.leaderOf(TOPIC, partition);
@@ -254,7 +252,7 @@ class GroupsIT {
   }
 
   @Test
-  void theStaleOwnerIsRefusedWhenTheLeaderDiesBetweenHandOverAndFirstCommit() throws Exception {
+  void fencesStaleOwnerWhenLeaderDiesBeforeFirstCommit() throws Exception {
     create(TopicSpec.of(TOPIC, 1, 3));
     produce(100);
     assertThat(claim(5, "old", StartPolicy.START_EARLIEST).getOffset()).isZero();
@@ -275,7 +273,7 @@ class GroupsIT {
   }
 
   @Test
-  void offsetsAndSequencesOutliveEveryRecordEveryProcessAndState() throws Exception {
+  void offsetsAndSequencesSurviveRetentionAndRestart() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40);
     claim(7, "m", StartPolicy.START_EARLIEST);
@@ -297,7 +295,7 @@ class GroupsIT {
     client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 43).get(30, TimeUnit.SECONDS);
     for (int id : cluster.ids()) {
       cluster.await(
-          "the log of broker " + id + " to let go of what the commits stood in",
+          "the log of broker " + id + " to delete the entries with the commits",
           WAIT_MILLIS,
           () -> firstIndex(id) > 40);
     }
@@ -309,7 +307,7 @@ class GroupsIT {
         cluster.ids().forEach(cluster::stop);
       }
       for (int id : cluster.ids()) {
-        // What a broker keeps there may be dropped at any time; the checkpoint has all of it.
+        // This directory is only a cache of the checkpoint.
         deleteTree(cluster.dataDirectory(id).resolve("state"));
       }
       for (int id : cluster.ids()) {
@@ -330,7 +328,7 @@ class GroupsIT {
       assertThat(again.getDuplicate()).isTrue();
       assertThat(again.getBaseOffset()).isEqualTo(40);
     }
-    // Whoever goes on there learns the exact number: 20 to 24, 28 to 39, and 40 to 42.
+    // The next owner learns the exact loss: 20 to 24, 28 to 39, and 40 to 42.
     ClaimResult next = claim(8, "n", StartPolicy.START_EARLIEST);
     assertThat(next.getOffset()).isEqualTo(20);
     assertThat(next.getRecordsLost()).isEqualTo(20);
@@ -352,7 +350,7 @@ class GroupsIT {
     }
   }
 
-  /** One batch of a producer that numbers its records; sent until there is an answer. */
+  /** Sends an idempotent batch and retries until it gets a response. */
   private ProduceResult produceAs(long producerId, int sequence, int records) {
     BatchWriter writer = new BatchWriter(Compression.NONE, 1 << 20);
     for (int i = 0; i < records; i++) {
@@ -363,7 +361,7 @@ class GroupsIT {
     batch.duplicate().get(bytes);
     ProduceResult[] result = new ProduceResult[1];
     cluster.await(
-        "an answer to the producer",
+        "a produce response",
         WAIT_MILLIS,
         () -> {
           result[0] = wire.produce(TOPIC, bytes, BatchHeader.crc(batch, batch.position()));
@@ -381,7 +379,7 @@ class GroupsIT {
   }
 
   @Test
-  void partitionsOfAKilledMemberMoveAfterItsSessionAndTheOthersGoOn() throws Exception {
+  void reassignsKilledMembersPartitionsWithoutPausingOthers() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
     for (int i = 0; i < 3; i++) {
       member();
@@ -403,7 +401,7 @@ class GroupsIT {
           WAIT_MILLIS,
           () -> members.get(1).holds().size() + members.get(2).holds().size() == PARTITIONS);
       long millis = (System.nanoTime() - killed) / 1_000_000;
-      // Its last heartbeat was up to one long poll before.
+      // The last heartbeat was up to one long poll before the kill.
       assertThat(millis).isBetween(1000L, GroupTestMember.SESSION_MILLIS + 1000L);
       long pause = others.stream().mapToLong(ledger::longestPauseMillis).max().orElseThrow();
       System.out.printf(
@@ -415,7 +413,7 @@ class GroupsIT {
     assertThat(ledger.problems()).isEmpty();
   }
 
-  /** A record for every partition, again and again. */
+  /** Produces to every partition continuously. */
   private void produceFor(Producer<byte[], byte[]> producer, long maxMillis, BooleanSupplier until)
       throws Exception {
     long end = System.nanoTime() + maxMillis * 1_000_000;
@@ -474,7 +472,7 @@ class GroupsIT {
     }
     int[] later = {0};
     cluster.await(
-        "whoever was killed to be refused where others go on",
+        "killed members to be fenced",
         WAIT_MILLIS,
         () -> {
           later[0] += refusedTooLate(stale);
@@ -504,7 +502,7 @@ class GroupsIT {
         refused);
   }
 
-  /** Commits of killed members that were refused now; those that are refused everywhere go. */
+  /** Counts the rejected commits of killed members, and drops fully fenced members. */
   private static int refusedTooLate(List<GroupTestMember> stale) {
     int refused = 0;
     for (GroupTestMember member : List.copyOf(stale)) {
@@ -528,7 +526,7 @@ class GroupsIT {
   }
 
   @Test
-  void tenThousandEmptyLongPollsWriteNothingAndWhatIsKnownOfGroupsIsTold() throws Exception {
+  void emptyLongPollsWriteNothingAndGroupOffsetsArePaged() throws Exception {
     long hour = 3_600_000;
     create(
         TopicSpec.builder(TOPIC)
@@ -539,7 +537,7 @@ class GroupsIT {
     produce(20);
     claim(5, "m", StartPolicy.START_EARLIEST);
     commit(5, 10);
-    // More groups than one answer tells of.
+    // Create more groups than fit in one page.
     for (int i = 0; i < 205; i++) {
       String group = "group-%03d".formatted(i);
       ClaimPartition.Builder claim = ClaimPartition.newBuilder().setEpoch(1);
@@ -551,7 +549,7 @@ class GroupsIT {
             return claimed != null && !claimed.hasError();
           });
     }
-    // An election in between would write, and is not what this is about.
+    // An election would write to the log and invalidate the measurement.
     boolean still = false;
     for (int attempt = 0; attempt < 5 && !still; attempt++) {
       Map<String, String> before = filesAtRest();
@@ -595,8 +593,7 @@ class GroupsIT {
     assertThat(listed.retentionLeft().orElseThrow().toMillis())
         .isBetween(hour - WAIT_MILLIS, hour - 1);
     List<Gauge> gauges = cluster.broker(cluster.leaderOf(TOPIC, 0)).gauges();
-    // Of the first hundred that retention overtakes, and of the first of all; which they are
-    // is open here: all wait for records of one moment.
+    // Expect gauges for any 100 groups, which are equally urgent, plus the overall minimum.
     assertThat(gauges)
         .filteredOn(gauge -> gauge.getName().startsWith("groups.retention.left.millis"))
         .hasSize(101)
@@ -613,7 +610,7 @@ class GroupsIT {
     return terms;
   }
 
-  /** How many answers there were of which kind. */
+  /** Returns the number of responses of each kind. */
   private Map<String, Integer> pollInVain(int connections, int pollsOfEach) throws Exception {
     InetSocketAddress leader = cluster.broker(cluster.leaderOf(TOPIC, 0)).address();
     FetchRequest request = fetchRequest(5, 20, 2);
@@ -661,7 +658,7 @@ class GroupsIT {
     return result.getSize() == 0 ? "empty" : result.getSize() + " bytes";
   }
 
-  /** The size of every file of every broker, of logs when they were written, and ends of logs. */
+  /** Captures the file sizes, log modification times and log end offsets of all brokers. */
   private Map<String, String> files() {
     Map<String, String> files = new TreeMap<>();
     for (int id : cluster.ids()) {
@@ -672,7 +669,7 @@ class GroupsIT {
           files.put(file.toString(), Files.size(file) + written);
         }
       } catch (IOException | UncheckedIOException e) {
-        // A file went away while it was looked at: nothing is at rest.
+        // A file was deleted during the scan, so the broker is not idle.
         files.put("broker " + id, e + " " + System.nanoTime());
       }
       for (ReplicaStatus replica : cluster.broker(id).replicaStatus()) {
@@ -688,7 +685,7 @@ class GroupsIT {
     AtomicReference<Map<String, String>> last = new AtomicReference<>(Map.of());
     long[] since = {0};
     cluster.await(
-        "files that nobody writes to",
+        "all writes to stop",
         WAIT_MILLIS,
         () -> {
           Map<String, String> now = files();
@@ -699,8 +696,6 @@ class GroupsIT {
         });
     return last.get();
   }
-
-  // -------------------------------------------------------------------------------------- helpers
 
   private void produce(int count) throws Exception {
     try (Producer<byte[], byte[]> producer = client.producer()) {
@@ -714,7 +709,7 @@ class GroupsIT {
     ClaimPartition.Builder claim = ClaimPartition.newBuilder().setEpoch(epoch).setStart(start);
     ClaimResult[] result = new ClaimResult[1];
     cluster.await(
-        "an answer to the claim",
+        "a claim response",
         WAIT_MILLIS,
         () -> {
           result[0] = wire.claim(TOPIC, GROUP, member, claim);
@@ -726,7 +721,7 @@ class GroupsIT {
   private CommitResult commit(long epoch, long offset) {
     CommitResult[] result = new CommitResult[1];
     cluster.await(
-        "an answer to the commit",
+        "a commit response",
         WAIT_MILLIS,
         () -> {
           result[0] =

@@ -196,7 +196,7 @@ class PeerAuthenticationIT {
     try (RawClient plain = connect(1)) {
       RawClient.Answer refused = plain.peerHello(cluster.clusterId(), 2, secret());
       assertThat(refused.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(refused.error().getText()).startsWith("broker 2 came without TLS");
+      assertThat(refused.error().getText()).startsWith("Broker 2: TLS is required");
       assertThat(plain.isClosed()).isTrue();
     }
 

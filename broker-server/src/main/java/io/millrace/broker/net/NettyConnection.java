@@ -228,10 +228,25 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       runOnEventLoop(this::responseSent);
       return;
     }
+    if (exceedsHardLimit(response)) {
+      response.discard();
+      close(CloseReason.STALLED_RESPONSE);
+      return;
+    }
     writer.send(response);
     if (channel.eventLoop().inEventLoop()) {
       pendingChanged(); // Apply backpressure before the next buffered request is dispatched.
     }
+  }
+
+  /**
+   * Pausing reads does not stop responses to requests that are already in flight. Without a hard
+   * limit, clients that never read could exhaust direct memory, which is fatal.
+   */
+  private boolean exceedsHardLimit(OutboundResponse response) {
+    return role != Role.PEER
+        && (counters.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
+        && writer.pendingBytes() + response.bufferedBytes() > InboundGate.SMALL_FRAME_BYTES;
   }
 
   /** Completes a one-way request. Thread-safe. */

@@ -194,7 +194,7 @@ public final class NettyServer implements AutoCloseable {
     gauges.add(
         NetworkCounters.gauge("network.in.peer.bytes", peerInBudget.used(), peerInBudget.limit()));
     gauges.add(NetworkCounters.gauge("network.out.bytes", outBudget.used(), outBudget.limit()));
-    gauges.add(NetworkCounters.gauge("net.unanswered", inFlightRequests(), 0));
+    gauges.add(NetworkCounters.gauge("net.requests.inflight", inFlightRequests(), 0));
     gauges.addAll(counters.gauges());
     return gauges;
   }

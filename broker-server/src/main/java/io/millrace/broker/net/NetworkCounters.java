@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
 import org.slf4j.LoggerFactory;
 
@@ -19,6 +20,7 @@ public final class NetworkCounters {
   final LongAdder fileBytesOut = new LongAdder();
   final LongAdder unknownApi = new LongAdder();
   final LongAdder rejectedRequests = new LongAdder();
+  final AtomicLong bufferedBytesOut = new AtomicLong();
   final LongAdder pauses = new LongAdder();
   final DeduplicatingErrorLog errors =
       new DeduplicatingErrorLog(LoggerFactory.getLogger(NettyServer.class));
@@ -75,7 +77,7 @@ public final class NetworkCounters {
     add(gauges, "net.bytes.out", bytesOut);
     add(gauges, "net.bytes.out.files", fileBytesOut);
     add(gauges, "net.requests.unknown", unknownApi);
-    add(gauges, "net.requests.refused", rejectedRequests);
+    add(gauges, "net.requests.rejected", rejectedRequests);
     add(gauges, "net.pauses", pauses);
     gauges.add(gauge("net.errors", errors.total(), 0));
     requests.forEach((kind, count) -> add(gauges, "net.requests." + kind.name(), count));

@@ -35,6 +35,12 @@ record OutboundResponse(
     return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), reason);
   }
 
+  /** Returns the memory that the response needs until it is written. Sendfile needs none. */
+  long bufferedBytes() {
+    long sliceBytes = bytesOf(slices);
+    return sliceBytes <= ResponseWriter.COPY_BYTES ? bytes : bytes - sliceBytes;
+  }
+
   static long bytesOf(List<FetchSlice> slices) {
     long sum = 0;
     for (FetchSlice slice : slices) {

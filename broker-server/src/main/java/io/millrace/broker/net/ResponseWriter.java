@@ -59,6 +59,7 @@ final class ResponseWriter {
   /** Queues a response and takes ownership of it. */
   void send(OutboundResponse response) {
     budget.charge(response.bytes());
+    counters.bufferedBytesOut.addAndGet(response.bufferedBytes());
     if (pendingBytes.get() == 0) {
       stallDetector.begin(System.nanoTime());
     }
@@ -225,6 +226,7 @@ final class ResponseWriter {
   private void releaseBudget(OutboundResponse response) {
     pendingBytes.addAndGet(-response.bytes());
     budget.release(response.bytes());
+    counters.bufferedBytesOut.addAndGet(-response.bufferedBytes());
     stallDetector.begin(System.nanoTime()); // The next response starts now.
   }
 

@@ -166,8 +166,6 @@ class DataPathTest {
     assertThat(fetches.waiting()).isZero();
   }
 
-  // -------------------------------------------------------------------------------------- helpers
-
   private static ByteBuffer batch(String... values) {
     BatchWriter writer = new BatchWriter(Compression.NONE, 4 << 20);
     for (String value : values) {
@@ -234,8 +232,6 @@ class DataPathTest {
     return values;
   }
 
-  // ------------------------------------------------------------------------------- delete records
-
   private static DeleteRecordsPartition.Builder before(long offset) {
     return DeleteRecordsPartition.newBuilder()
         .setTopicId(ID.topicIdBytes())
@@ -262,7 +258,7 @@ class DataPathTest {
   }
 
   @Test
-  void deletedRecordsAreCountedForWhoAsksForThem() throws Exception {
+  void fetchReportsDeletedRecords() throws Exception {
     produce(batch("a", "b", "c"));
     List<DeleteRecordsResult> results =
         delete(
@@ -290,7 +286,7 @@ class DataPathTest {
   }
 
   @Test
-  void aDeletionThatIsNotCommittedInTimeIsUnknownAndCanBeRepeated() throws Exception {
+  void timedOutDeletionIsUnknownAndRetriable() throws Exception {
     produce(batch("a", "b"));
     raft.hold();
     List<DeleteRecordsResult> late = delete(200, before(1));
@@ -301,10 +297,8 @@ class DataPathTest {
     assertThat(again.get(0).getLogStartOffset()).isEqualTo(1);
   }
 
-  // -------------------------------------------------------------------------------------- produce
-
   @Test
-  void recordsComeBackAtTheOffsetsOfTheReceipts() throws Exception {
+  void fetchesRecordsAtAcknowledgedOffsets() throws Exception {
     ProduceResult first = produce(batch("a", "b"));
     ProduceResult second = produce(batch("c"));
     assertThat(first.hasError()).isFalse();
@@ -321,7 +315,7 @@ class DataPathTest {
   }
 
   @Test
-  void eachBadBatchHasItsOwnErrorAndGoodOnesBesideItAreStored() throws Exception {
+  void invalidBatchDoesNotAffectOthers() throws Exception {
     ByteBuffer good = batch("good");
     ByteBuffer flipped = batch("flipped");
     flipped.put(flipped.limit() - 1, (byte) (flipped.get(flipped.limit() - 1) ^ 1));
@@ -361,7 +355,7 @@ class DataPathTest {
   }
 
   @Test
-  void sizesThatDoNotAddUpRefuseTheWholeRequest() throws Exception {
+  void inconsistentSizesRejectTheWholeRequest() throws Exception {
     ByteBuffer good = batch("good");
     int size = good.remaining();
     for (int wrong : new int[] {size - 1, size + 1, Integer.MAX_VALUE}) {
@@ -387,7 +381,7 @@ class DataPathTest {
   }
 
   @Test
-  void senselessRequestsAreMalformed() throws Exception {
+  void rejectsMalformedProduceRequests() throws Exception {
     ByteBuffer good = batch("good");
     ProduceRequest.Builder many = ProduceRequest.newBuilder();
     for (int i = 0; i < 11; i++) {
@@ -409,12 +403,12 @@ class DataPathTest {
         .containsExactly(
             "a produce request without a batch",
             "size of a batch is -5, it must not be negative",
-            "partitions in one request: 11, the limit is 10; split the request");
+            "Request has 11 partitions, the limit is 10. Split the request");
     assertThat(log.lastIndex()).isZero();
   }
 
   @Test
-  void anEmptyBatchIsAnErrorOfItsOwn() throws Exception {
+  void rejectsEmptyBatch() throws Exception {
     ProduceResponse response =
         produce(
             ProduceRequest.newBuilder().addBatches(meta(batch("x")).setSize(0)).build(),
@@ -424,7 +418,7 @@ class DataPathTest {
   }
 
   @Test
-  void atTheDeadlineTheOutcomeIsUnknownAndALateCommitAnswersNothing() throws Exception {
+  void timedOutProduceGetsOneResponseWithUnknownOutcome() throws Exception {
     raft.hold();
     ByteBuffer slow = batch("slow");
     long started = System.nanoTime();
@@ -451,7 +445,7 @@ class DataPathTest {
   }
 
   @Test
-  void beyondTheBudgetProduceIsThrottledWithADelay() throws Exception {
+  void throttlesProduceAboveBudget() throws Exception {
     raft.hold();
     ByteBuffer large = batch("x".repeat(1_000_000));
     int sent = 6;
@@ -475,7 +469,7 @@ class DataPathTest {
   }
 
   @Test
-  void pipelinedRequestsForOnePartitionAreStoredInTheOrderOfTheirArrival() throws Exception {
+  void storesPipelinedRequestsInOrder() throws Exception {
     int count = 200;
     for (int i = 0; i < count; i++) {
       ByteBuffer batch = batch("v" + i);
@@ -492,10 +486,8 @@ class DataPathTest {
     }
   }
 
-  // ---------------------------------------------------------------------------------------- fetch
-
   @Test
-  void aFetchOfMegabytesIsTheBytesOfTheLog() throws Exception {
+  void largeFetchMatchesTheLog() throws Exception {
     Random random = new Random(5);
     List<String> expected = new ArrayList<>();
     for (int i = 0; i < 40; i++) {
@@ -519,7 +511,7 @@ class DataPathTest {
   }
 
   @Test
-  void aWaitingFetchIsWokenByAProduce() throws Exception {
+  void produceWakesWaitingFetch() throws Exception {
     try (RawClient reader = new RawClient(address)) {
       reader.hello();
       reader.send(ApiKind.FETCH, 1, fetchFrom(0).build());
@@ -531,7 +523,7 @@ class DataPathTest {
   }
 
   @Test
-  void aWaitingFetchOfAConnectionThatClosesIsCancelled() throws Exception {
+  void disconnectCancelsWaitingFetch() throws Exception {
     try (RawClient reader = new RawClient(address)) {
       reader.hello();
       for (int i = 0; i < 5; i++) {
@@ -545,7 +537,7 @@ class DataPathTest {
   }
 
   @Test
-  void aWaitThatIsOverIsAnsweredEmpty() throws Exception {
+  void expiredFetchReturnsEmpty() throws Exception {
     client.send(ApiKind.FETCH, 1, fetchFrom(0).setMaxWaitMillis(50).build());
     RawClient.Answer answer = client.read();
     assertThat(answer.payload()).isEmpty();
@@ -553,15 +545,13 @@ class DataPathTest {
   }
 
   @Test
-  void aFetchWithoutPartitionsIsMalformed() throws Exception {
+  void rejectsFetchWithoutPartitions() throws Exception {
     client.send(ApiKind.FETCH, 1, FetchRequest.getDefaultInstance());
     assertThat(client.read().error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
   }
 
-  // -------------------------------------------------------------------------------------- offsets
-
   @Test
-  void offsetsByNameAndByTime() throws Exception {
+  void listsOffsetsByPositionAndTime() throws Exception {
     produce(batch("a", "b"));
     ListOffsetsRequest.Builder request = ListOffsetsRequest.newBuilder();
     ListOffsetsPartition wanted =

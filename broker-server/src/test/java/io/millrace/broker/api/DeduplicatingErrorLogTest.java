@@ -40,14 +40,14 @@ class DeduplicatingErrorLogTest {
     assertThat(errors.total()).isEqualTo(300);
     assertThat(appender.list.stream().map(ILoggingEvent::getFormattedMessage))
         .containsExactly(
-            "reading failed; further errors like this are counted only",
-            "writing failed; further errors like this are counted only",
-            "connection from 0 closed; further events like this are counted only");
+            "reading failed (repetitions are not logged)",
+            "writing failed (repetitions are not logged)",
+            "connection from 0 closed (repetitions are not logged)");
     assertThat(appender.list.get(0).getThrowableProxy().getMessage()).isEqualTo("number 0");
   }
 
   @Test
-  void theNumberOfKindsIsBounded() {
+  void limitsDistinctErrors() {
     for (int i = 0; i < 10_000; i++) {
       errors.recordEvent("key " + i, "event " + i);
     }

@@ -5,7 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 
-/** A connection that remembers what handlers did to it. */
+/** Records the calls that handlers make. */
 final class FakeConnection implements Connection {
 
   final List<Runnable> closeActions = new ArrayList<>();

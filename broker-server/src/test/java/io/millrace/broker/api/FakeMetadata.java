@@ -14,7 +14,7 @@ import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.util.concurrent.CompletableFuture;
 
-/** Metadata whose answers the test gives. */
+/** A metadata service whose futures the test completes. */
 final class FakeMetadata implements MetadataService {
 
   MetadataCommand submitted;
@@ -26,7 +26,7 @@ final class FakeMetadata implements MetadataService {
 
   @Override
   public MetadataState state() {
-    throw new UnsupportedOperationException("no handler tested with this reads it");
+    throw new UnsupportedOperationException("not used by these tests");
   }
 
   @Override

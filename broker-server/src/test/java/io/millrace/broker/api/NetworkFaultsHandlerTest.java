@@ -63,7 +63,7 @@ class NetworkFaultsHandlerTest {
   }
 
   @Test
-  void areSetReadAndCleared() {
+  void setsReadsAndClearsFaults() {
     NetworkFaultsResponse set = handle(true, replace(SLOW_FROM_3, CUT_TO_2));
     assertThat(set.getBrokerId()).isEqualTo(1);
     assertThat(set.getFaultsList()).containsExactly(CUT_TO_2, SLOW_FROM_3);
@@ -81,7 +81,7 @@ class NetworkFaultsHandlerTest {
   }
 
   @Test
-  void areRefusedUnlessTheConfigurationAllowsThem() {
+  void rejectsFaultsUnlessAllowed() {
     for (NetworkFaultsRequest request :
         new NetworkFaultsRequest[] {
           replace(CUT_TO_2), replace(), NetworkFaultsRequest.getDefaultInstance()
@@ -92,7 +92,7 @@ class NetworkFaultsHandlerTest {
   }
 
   @Test
-  void wrongOnesChangeNothing() {
+  void invalidRequestChangesNothing() {
     handle(true, replace(CUT_TO_2));
     PeerFaults.Builder late = PeerFaults.newBuilder().setBrokerId(3);
     late.getToBuilder().setLatencyMillis(10_001);
@@ -103,32 +103,32 @@ class NetworkFaultsHandlerTest {
         true,
         replace(SLOW_FROM_3, late.build()),
         ErrorCode.MALFORMED_REQUEST,
-        "broker 3: latency of 10001 ms is not in 0 to 10000 ms");
+        "Broker 3: latency of 10001 ms is not in 0 to 10000 ms");
     assertRefused(
         true,
         replace(lossy.build()),
         ErrorCode.MALFORMED_REQUEST,
-        "broker 3: loss of 120.0 % is not in 0 to 100 %");
+        "Broker 3: loss of 120.0 % is not in 0 to 100 %");
     assertRefused(
         true,
         replace(SLOW_FROM_3, SLOW_FROM_3),
         ErrorCode.MALFORMED_REQUEST,
-        "broker 3 is named twice");
+        "Broker 3 is listed twice");
     assertRefused(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(1).build()),
         ErrorCode.REJECTED,
-        "broker 1 has no network to itself");
+        "Broker 1 is not a peer of broker 1");
     assertRefused(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(4).build()),
         ErrorCode.REJECTED,
-        "broker 1 has no network to broker 4, which it does not know");
+        "Broker 4 is not a peer of broker 1");
     assertRefused(
         true,
         NetworkFaultsRequest.newBuilder().setActionValue(7).build(),
         ErrorCode.MALFORMED_REQUEST,
-        "action 7 is not known here");
+        "Action 7 is not supported. Upgrade the broker");
     assertThat(faults.active()).containsOnlyKeys(2);
   }
 

@@ -6,7 +6,7 @@ import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
 import java.util.List;
 
-/** Remembers the one answer. */
+/** Records the response. */
 final class RecordingResponder implements Responder {
 
   volatile Message header;
@@ -18,7 +18,7 @@ final class RecordingResponder implements Responder {
 
   private synchronized void once() {
     if (header != null || error != null || silent) {
-      throw new IllegalStateException("answered twice");
+      throw new IllegalStateException("responded twice");
     }
   }
 

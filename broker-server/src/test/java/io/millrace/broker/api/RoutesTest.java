@@ -122,7 +122,7 @@ class RoutesTest {
   }
 
   @Test
-  void createAndDeleteAnswerWhenTheClusterHas() {
+  void topicRequestsRespondWhenApplied() {
     handle(ApiKind.CREATE_TOPIC, CreateTopicRequest.newBuilder().setName("orders").build());
     assertThat(responder.hasResponded()).isFalse();
     CreateTopicResponse created = CreateTopicResponse.newBuilder().build();
@@ -136,7 +136,7 @@ class RoutesTest {
   }
 
   @Test
-  void producerIdsAreGivenOnce() {
+  void allocatesOnlyNewProducerIds() {
     metadata.result.complete(
         MetadataResult.newBuilder()
             .setProducerIds(ProducerIdBlock.newBuilder().setFirst(4_000).setCount(1_000))
@@ -152,7 +152,7 @@ class RoutesTest {
   }
 
   @Test
-  void aForwardedCommandIsSubmittedWithTheTimeThatIsLeft() throws Exception {
+  void forwardedCommandKeepsItsDeadline() throws Exception {
     new PeerApis(1, null, null, metadata, null, null, null).register(routes);
     MetadataCommand command =
         MetadataCommand.newBuilder().setDeleteTopic(DeleteTopic.newBuilder().setName("x")).build();
@@ -174,7 +174,7 @@ class RoutesTest {
   }
 
   @Test
-  void aBrokerSendsOnlyItsOwnCommands() {
+  void rejectsCommandForAnotherBroker() {
     new PeerApis(1, null, null, metadata, null, null, null).register(routes);
     connection.acceptPeer(2);
     ApiKind kind = ApiKind.METADATA_COMMAND;
@@ -210,7 +210,7 @@ class RoutesTest {
   }
 
   @Test
-  void aPayloadThatIsNoCommandIsMalformed() {
+  void rejectsUnparsableCommand() {
     new PeerApis(1, null, null, metadata, null, null, null).register(routes);
     assertThatThrownBy(
             () ->
@@ -225,7 +225,7 @@ class RoutesTest {
   }
 
   @Test
-  void aBrokerAnnouncesOnlyItsOwnLeaders() {
+  void rejectsAnnouncementForAnotherBroker() {
     LeaderDirectory leaders = new LeaderDirectory(1);
     AtomicInteger said = new AtomicInteger();
     new PeerApis(1, null, null, metadata, leaders, said::set, null).register(routes);
@@ -251,7 +251,7 @@ class RoutesTest {
   }
 
   @Test
-  void aPingIsHeardAndHasNoAnswer() {
+  void pingHasNoResponse() {
     connection.peerBrokerId = 2;
     List<String> heard = new ArrayList<>();
     new PeerApis(
@@ -272,7 +272,7 @@ class RoutesTest {
   }
 
   @Test
-  void aTransferIsBegunOrRefusedWithTheReason() {
+  void reportsLeaderTransferResult() {
     List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
     LeaderMover mover =
         move -> {
@@ -306,7 +306,7 @@ class RoutesTest {
   }
 
   @Test
-  void raftMessagesGoOnWithTheBrokerOfTheConnection() throws Exception {
+  void routesRaftMessagesToTheTransport() throws Exception {
     connection.acceptPeer(2);
     try (RaftTransport requests = new RaftTransport(1, broker -> {}, null, null)) {
       new PeerApis(1, requests, null, metadata, null, null, null).register(routes);

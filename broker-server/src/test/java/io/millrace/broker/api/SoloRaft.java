@@ -15,7 +15,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
-/** A group of one replica: what is proposed is written and applied by its thread, unless held. */
+/** A fake single-replica Raft group that writes and applies proposals on its own thread. */
 public final class SoloRaft implements RaftGroup, AutoCloseable {
 
   private static final long TERM = 7;

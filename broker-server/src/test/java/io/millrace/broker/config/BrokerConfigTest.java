@@ -119,7 +119,7 @@ class BrokerConfigTest {
   }
 
   @Test
-  void portZeroIsForTestsWithoutAFixedAddress() {
+  void acceptsPortZero() {
     Properties properties = valid();
     properties.setProperty("listen", "127.0.0.1:0");
     properties.setProperty("cluster.brokers", "2@127.0.0.1:7172");
@@ -127,7 +127,7 @@ class BrokerConfigTest {
   }
 
   @Test
-  void aTypoNamesTheKeyThatWasMeant() {
+  void suggestsKeyForTypo() {
     assertThatThrownBy(() -> with("max.conections", "10"))
         .isInstanceOf(ConfigException.class)
         .hasMessage("Unknown key max.conections. Did you mean max.connections?");
@@ -175,7 +175,7 @@ class BrokerConfigTest {
         "checkpoint.interval.millis | 1 | must be at least 100",
         "disk.low.bytes | 1 | must be at least 1048576",
       })
-  void refusesTheValueInOneLine(String key, String value, String message) {
+  void rejectsInvalidValue(String key, String value, String message) {
     assertThatThrownBy(() -> with(key, value))
         .isInstanceOf(ConfigException.class)
         .hasMessageStartingWith("Invalid ")
@@ -184,7 +184,7 @@ class BrokerConfigTest {
 
   @ParameterizedTest
   @CsvSource({"broker.id", "listen", "data.dir", "cluster.brokers"})
-  void aRequiredKeyIsNamedWhenMissing(String key) {
+  void reportsMissingRequiredKey(String key) {
     Properties properties = valid();
     properties.remove(key);
     assertThatThrownBy(() -> BrokerConfig.of(properties, HEAP))
@@ -193,7 +193,7 @@ class BrokerConfigTest {
   }
 
   @Test
-  void aBlankValueCountsAsMissing() {
+  void blankValueCountsAsMissing() {
     assertThatThrownBy(() -> with("data.dir", "  ")).hasMessageStartingWith("data.dir is missing");
   }
 

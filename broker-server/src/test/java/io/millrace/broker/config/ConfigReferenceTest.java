@@ -41,7 +41,7 @@ class ConfigReferenceTest {
   }
 
   @Test
-  void thePageSaysWhatTheCodeDoes() throws IOException {
+  void referenceMatchesTheCode() throws IOException {
     if (Boolean.getBoolean("millrace.write.reference")) {
       Files.createDirectories(PAGE.getParent());
       Files.writeString(PAGE, page());

@@ -44,7 +44,7 @@ class AssignorProperties {
         new TreeMap<>());
   }
 
-  /** For each member the topics that it wants, as bits. */
+  /** Each member's subscription is a bit set of topics. */
   @Provide
   Arbitrary<List<Integer>> wishes() {
     return Arbitraries.integers().between(0, 7).list().ofMinSize(1).ofMaxSize(8);
@@ -74,7 +74,7 @@ class AssignorProperties {
   }
 
   @Property
-  void everyWantedPartitionHasOneOwnerThatWantsIt(
+  void assignsEachPartitionToOneSubscriber(
       @ForAll Assignor assignor,
       @ForAll("wishes") List<Integer> wishes,
       @ForAll List<@IntRange(min = 1, max = 9) Integer> partitions) {
@@ -99,7 +99,7 @@ class AssignorProperties {
   }
 
   @Property
-  void stickyIsEvenAndMovesNoMoreThanItMust(
+  void stickyBalancesWithMinimalMoves(
       @ForAll @IntRange(min = 1, max = 40) int partitions,
       @ForAll @IntRange(min = 1, max = 8) int before,
       @ForAll @IntRange(min = 1, max = 8) int after) {
@@ -124,7 +124,7 @@ class AssignorProperties {
         owners.entrySet().stream()
             .filter(e -> !e.getValue().equals(current.get(e.getKey())))
             .count();
-    // Those of members that are gone, or what new members need for an even share.
+    // Only the partitions of departed members and the shares of new members may move.
     long must = 0;
     if (after <= before) {
       must =
@@ -138,7 +138,7 @@ class AssignorProperties {
   }
 
   @Property
-  void stickyEndsEvenForMembersThatWantTheSame(
+  void stickyBalancesEqualSubscriptions(
       @ForAll("wishes") List<Integer> wishes,
       @ForAll List<@IntRange(min = 0, max = 9) Integer> owned) {
     ClusterTopics topics = topics(List.of(5, 3, 7));
@@ -165,7 +165,7 @@ class AssignorProperties {
   }
 
   @Example
-  void rangeGivesEqualNumbersOfDifferentTopicsToOneMember() {
+  void rangeColocatesEqualPartitionNumbers() {
     Map<String, NavigableSet<GroupPartition>> given =
         Assignor.RANGE.assign(
             new Assignor.Input(members(List.of(3, 3, 3)), topics(List.of(4, 4)), Map.of()));

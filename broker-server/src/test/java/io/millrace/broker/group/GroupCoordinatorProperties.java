@@ -8,9 +8,8 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
 /**
- * Members come, go, die and lose connections while coordinators change: nobody is given a partition
- * that a living member still works on, nothing is skipped, and in the end every partition is worked
- * to its end.
+ * Simulates member churn, lost connections and coordinator failovers. No partition may have two
+ * live owners, no record may be skipped, and all records must eventually be processed.
  */
 class GroupCoordinatorProperties {
 
@@ -70,11 +69,11 @@ class GroupCoordinatorProperties {
     }
   }
 
-  /** Nothing bad happens any more. */
+  /** Runs without further faults. */
   private static void settle(GroupModel model) {
     for (int round = 0; round < 200; round++) {
       if (model.anyMember() == null) {
-        // Also one whose instance id was taken over by another that left at once.
+        // This includes a member that was fenced by an instance that then left.
         model.join("");
       }
       model.pass(100);
@@ -84,9 +83,7 @@ class GroupCoordinatorProperties {
         member.receive();
         member.deliver();
         member.receive();
-        while (member.alive && member.work()) {
-          // Until there is nothing left to do.
-        }
+        while (member.alive && member.work()) {}
       }
     }
   }

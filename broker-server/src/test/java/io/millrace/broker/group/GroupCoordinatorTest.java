@@ -36,13 +36,12 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Steps of the coordinator, one by one. */
 class GroupCoordinatorTest {
 
   private static final String GROUP = "billing";
   private static final UUID ORDERS = new UUID(1, 1);
 
-  /** A request and its answer. */
+  /** A request and its response. */
   private static final class Call implements RequestHandle {
     Message answer;
 
@@ -101,7 +100,7 @@ class GroupCoordinatorTest {
     }
   }
 
-  /** Commits everything that was proposed, and what follows from it. */
+  /** Commits proposals until none is left. */
   private void commit() {
     while (!proposals.isEmpty()) {
       Effect next = proposals.remove();
@@ -140,7 +139,7 @@ class GroupCoordinatorTest {
     return beat(member).setKind(HeartbeatKind.HEARTBEAT_JOIN);
   }
 
-  /** The next heartbeat of a member that has taken over an answer. */
+  /** Builds the heartbeat that acknowledges a response. */
   private static GroupHeartbeatRequest.Builder after(String member, Call call) {
     GroupHeartbeatRequest.Builder request =
         beat(member).setRevision(call.assignment().getRevision());
@@ -169,10 +168,8 @@ class GroupCoordinatorTest {
     return call;
   }
 
-  // --------------------------------------------------------------------------- join, stay, leave
-
   @Test
-  void theFirstMemberIsServedByTheEntryOfItsJoin() {
+  void firstJoinNeedsOneEntry() {
     Call first = send(join("a"));
     assertThat(first.answer).isNull();
     commit();
@@ -184,14 +181,14 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aPartitionGoesOverOnlyWhenItsHolderHasReleasedItAndTheOthersNeverPause() {
+  void movesPartitionOnlyAfterRelease() {
     Call a = joined("a");
     Call waiting = send(after("a", a));
     assertThat(waiting.answer).isNull();
     Call b = joined("b");
     assertThat(b.assigned()).isEmpty();
     assertThat(b.pending()).containsExactly(2, 3);
-    // What stays keeps its claim epoch: a goes on there without a new claim.
+    // Retained partitions keep their claim epoch.
     assertThat(waiting.assigned()).containsExactly(0, 1);
     assertThat(waiting.assignment().getAssignedList())
         .allMatch(each -> each.getClaimEpoch() == 101);
@@ -208,10 +205,10 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void anAnswerThatMayHaveBeenLostCountsAsTakenOver() {
+  void unacknowledgedAssignmentCountsAsOwned() {
     Call a = joined("a");
     assertThat(a.assigned()).hasSize(4);
-    // a has not said that it took the answer over, and says that it holds nothing.
+    // Member a reports no partitions but has not acknowledged the response.
     Call again = send(beat("a"));
     assertThat(again.assigned()).hasSize(4);
     Call b = joined("b");
@@ -220,7 +217,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aLongPollEndsAfterAThirdOfTheSessionAndSaysTheSame() {
+  void longPollEndsAfterAThirdOfTheSession() {
     Call a = joined("a");
     Call poll = send(after("a", a).setMaxWaitMillis(60_000));
     pass(1950);
@@ -231,7 +228,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aSilentMemberIsGoneAfterItsSessionAndItsPartitionsAreFreeAtOnce() {
+  void sessionExpiryFreesPartitions() {
     joined("a");
     Call b = joined("b");
     now += 100;
@@ -244,11 +241,11 @@ class GroupCoordinatorTest {
     assertThat(poll.assigned()).containsExactly(0, 1, 2, 3);
     Call late = send(beat("a"));
     assertThat(late.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
-    assertThat(late.text()).contains("billing", "member a", "join again");
+    assertThat(late.text()).contains("billing", "Member a", "Rejoin");
   }
 
   @Test
-  void whoeverLeavesIsReplacedAtOnce() {
+  void leaveReassignsImmediately() {
     joined("a");
     Call b = joined("b");
     Call poll = send(after("b", b));
@@ -262,7 +259,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aMemberThatReleasesTooSlowlyIsPassedOver() {
+  void releaseTimeoutFreesPartitions() {
     Call a = send(join("a").setReleaseTimeoutMillis(1000));
     commit();
     Call b = joined("b");
@@ -275,7 +272,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void everyJoinMakesEpochsThatNobodyHadBefore() {
+  void everyJoinGetsNewEpochs() {
     Call a = joined("a");
     send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
     commit();
@@ -297,11 +294,11 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aFailedProposalIsMadeAgainAndAnOutdatedOneAtOnce() {
+  void retriesFailedAndStaleProposals() {
     Call a = send(join("a"));
     proposals.clear();
     ProposalResult failed =
-        ProposalResult.failed(Errors.info(ErrorCode.REQUEST_TIMEOUT, "no majority answered"));
+        ProposalResult.failed(Errors.info(ErrorCode.REQUEST_TIMEOUT, "no quorum"));
     perform(coordinator.onProposalResult(view, GROUP, failed, now));
     assertThat(proposals).isEmpty();
     now += 150;
@@ -313,10 +310,8 @@ class GroupCoordinatorTest {
     assertThat(a.assigned()).hasSize(4);
   }
 
-  // ------------------------------------------------------------------------------- static members
-
   @Test
-  void aStaticMemberThatComesBackTakesItsPlaceUnderNewEpochs() {
+  void restartedStaticMemberKeepsPartitionsWithNewEpochs() {
     Call old = send(join("a1").setInstance("pod-1"));
     commit();
     Call other = joined("b");
@@ -330,13 +325,13 @@ class GroupCoordinatorTest {
     assertThat(poll.answer).isNotNull();
     Call oldAgain = send(beat("a1").setInstance("pod-1"));
     assertThat(oldAgain.error()).isEqualTo(ErrorCode.MEMBER_FENCED);
-    // b's own partitions are what they were, and become free: the old life is fenced.
+    // Member b's target is unchanged, and is free now that the old instance is fenced.
     assertThat(idle.assigned()).containsExactly(2, 3);
   }
 
-  /** Its session is over, which is not in the log yet: nobody has taken its place. */
+  /** The session has expired, but the removal is not committed yet. */
   @Test
-  void aStaticMemberIsNotFencedByItself() {
+  void staticMemberDoesNotFenceItself() {
     send(join("a1").setInstance("pod-1"));
     commit();
     now += 10_000;
@@ -346,10 +341,8 @@ class GroupCoordinatorTest {
     assertThat(late.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
   }
 
-  // -------------------------------------------------------------------------------------- topics
-
   @Test
-  void aPatternTakesInNewTopicsAndTheyStartAtTheirBeginning() {
+  void newTopicMatchingPatternStartsFromBeginning() {
     Call a = send(join("a").clearTopics().addPatterns("or*s").addExcluded("*.dead"));
     commit();
     assertThat(a.assigned()).hasSize(4);
@@ -372,7 +365,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aPatternAmongTheNamesFindsWhatOtherPatternsExclude() {
+  void exclusionsDoNotApplyToTopicList() {
     topics.add(new ClusterTopics.Topic(new UUID(1, 2), "orders.billing.retry-1", 1));
     topics.add(new ClusterTopics.Topic(new UUID(1, 3), "orders.shipping.retry-1", 1));
     changed();
@@ -390,7 +383,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void newPartitionsAndTopicsNamedBeforeTheyExistedStartAtTheirBeginningTooWhileNobodyIsThere() {
+  void partitionsCreatedWhileGroupIsEmptyStartFromBeginning() {
     send(join("a").addTopics("later"));
     commit();
     send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
@@ -416,7 +409,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aDeletedTopicIsNobodysAnyMore() {
+  void deletedTopicIsUnassigned() {
     Call a = joined("a");
     Call poll = send(after("a", a));
     topics.clear();
@@ -428,7 +421,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aSubscriptionCanChange() {
+  void subscriptionChangeRebalances() {
     topics.add(new ClusterTopics.Topic(new UUID(1, 2), "returns", 1));
     changed();
     Call a = joined("a");
@@ -440,10 +433,8 @@ class GroupCoordinatorTest {
     assertThat(next.assignment().getAssigned(0).getFromStart()).isFalse();
   }
 
-  // ------------------------------------------------------------------------------------ fail-over
-
   @Test
-  void anotherCoordinatorGivesEveryMemberAFullSessionAndMovesNothing() {
+  void failoverRestartsSessionsAndMovesNothing() {
     Call a = joined("a");
     Call b = joined("b");
     send(after("b", b));
@@ -453,14 +444,14 @@ class GroupCoordinatorTest {
     pass(5900);
     assertThat(entries.get(GROUP).epoch()).isEqualTo(102);
     Call poll = send(after("a", a));
-    // 2 and 3 were b's when the old one went: a must say that it released them.
+    // Partitions 2 and 3 were moving to b, so a must confirm their release.
     assertThat(poll.assigned()).containsExactly(0, 1);
     pass(200);
     assertThat(entries.get(GROUP).members()).containsOnlyKeys("a");
   }
 
   @Test
-  void whatWasBeingReleasedIsNotGivenAwayByTheNextCoordinator() {
+  void failoverWaitsForUnfinishedRelease() {
     Call a = joined("a");
     Call b = joined("b");
     coordinator = new GroupCoordinator();
@@ -478,21 +469,21 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void whatWasHandedOverStaysWithItsNewOwnerWhenAnotherBrokerCoordinates() {
+  void failoverKeepsFinishedHandover() {
     Call a = joined("a");
     Call b = joined("b");
     Call poll = send(after("b", b));
     Call told = send(after("a", a));
     send(after("a", told));
     assertThat(poll.assigned()).containsExactly(2, 3);
-    // The entry still says that a releases them.
+    // The entry still lists them as releasing.
     coordinator = new GroupCoordinator();
     perform(coordinator.started(view, ++term, now));
     assertThat(send(after("b", poll)).assigned()).containsExactly(2, 3);
   }
 
   @Test
-  void aRefusedClaimGetsAnEpochAboveTheFence() {
+  void rejectedClaimGetsEpochAboveFence() {
     Call a = joined("a");
     AssignedPartition first = a.assignment().getAssigned(0);
     send(
@@ -506,14 +497,12 @@ class GroupCoordinatorTest {
     MemberEntry member = entries.get(GROUP).members().get("a");
     assertThat(member.target().get(new GroupPartition(ORDERS, 0))).isGreaterThan(5000);
     assertThat(member.target().get(new GroupPartition(ORDERS, 1))).isEqualTo(101);
-    // And never goes back, though the index is lower.
+    // The epoch never decreases, even though the log index is lower.
     joined("b");
     assertThat(entries.get(GROUP).epoch()).isGreaterThan(5001);
   }
 
-  // ------------------------------------------------------------------------------------------ time
-
-  /** A tick when it is due, which makes what follows known anew. */
+  /** Advances to the due time and ticks. */
   private void tickWhenDue() {
     now = coordinator.dueMillis();
     perform(coordinator.tick(view, now));
@@ -521,7 +510,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void withoutMembersNothingIsEverDue() {
+  void noTimeoutWithoutMembers() {
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
     joined("a");
     send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
@@ -532,7 +521,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void dueAreTheEndOfAPollAndOfASession() {
+  void schedulesPollAndSessionTimeouts() {
     Call a = joined("a");
     long joinedAt = now;
     assertThat(coordinator.dueMillis()).isEqualTo(joinedAt + 6000);
@@ -551,7 +540,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aReleaseThatMayTakeOnlySoLongIsDue() {
+  void schedulesReleaseTimeout() {
     Call a = send(join("a").setReleaseTimeoutMillis(1500));
     commit();
     send(after("a", a).setReleaseTimeoutMillis(1500));
@@ -570,7 +559,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aProposalThatFailedIsDueAgainSoon() {
+  void schedulesProposalRetry() {
     Call a = send(join("a"));
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
     proposals.remove();
@@ -587,7 +576,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aHoldOfAGroupThatIsNotInTheLogIsForgottenWhenItEnds() {
+  void dropsDeletedGroupWhenHoldExpires() {
     Call call = new Call();
     perform(
         coordinator.delete(
@@ -599,14 +588,12 @@ class GroupCoordinatorTest {
     assertThat(coordinator.dueMillis()).isEqualTo(now + 1000);
     tickWhenDue();
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
-    // A stranger's heartbeat leaves nothing behind either.
+    // A heartbeat from a non-member leaves no state either.
     assertThat(send(beat("a")).error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
     assertThat(coordinator.dueMillis()).isLessThanOrEqualTo(now);
     perform(coordinator.tick(view, now));
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
   }
-
-  // -------------------------------------------------------------------------------- administration
 
   private Call reset(boolean force) {
     Call call = new Call();
@@ -618,7 +605,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aResetNamesTheMembersUnlessItIsForcedAndKeepsThemOutMeanwhile() {
+  void resetRequiresForceAndBlocksJoins() {
     Call a = joined("a");
     Call rejected = reset(false);
     assertThat(rejected.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
@@ -636,7 +623,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aHoldEndsWhenTheToolSaysSo() {
+  void finishedRequestEndsHold() {
     assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(101);
@@ -644,7 +631,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void theEndOfOneResetLeavesTheHoldOfALaterOne() {
+  void finishedRequestKeepsLaterHold() {
     assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
     assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(102);
     finished(101);
@@ -665,7 +652,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void aDeletedGroupIsGoneFromTheLogAndItsFenceIsAboveEveryEpoch() {
+  void deleteRemovesGroupAndFencesAllEpochs() {
     joined("a");
     send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
     commit();
@@ -683,7 +670,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void describeTellsWhoHasWhatAndWhatKeepsThem() {
+  void describeReportsAssignmentsAndNotes() {
     Call a = joined("a");
     MemberNote note =
         MemberNote.newBuilder().setOffset(17).setSinceMillis(5000).setText("key is paused").build();
@@ -707,7 +694,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void whoWaitsIsToldWhenThisBrokerCoordinatesNoMore() {
+  void stoppingFailsWaitingRequests() {
     Call a = joined("a");
     Call poll = send(after("a", a));
     Call joining = send(join("b"));
@@ -716,9 +703,9 @@ class GroupCoordinatorTest {
     assertThat(joining.error()).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
-  /** All subscriptions travel in one entry, and a frame takes only so much. */
+  /** All subscriptions share one log entry, which must fit in a frame. */
   @Test
-  void theSubscriptionsOfAGroupAreBoundedTogether() {
+  void limitsTotalSubscriptionSize() {
     List<String> names = IntStream.range(0, 900).mapToObj(i -> "%0249d".formatted(i)).toList();
     int members = 0;
     Call last;
@@ -730,7 +717,7 @@ class GroupCoordinatorTest {
     assertThat(last.text()).contains("characters, the limit is 2097152");
     assertThat(members).isEqualTo(10);
     assertThat(joined("small").error()).isEqualTo(ErrorCode.NONE);
-    // Nor by a member that is in already.
+    // The limit also applies to existing members.
     assertThat(send(beat("small").addAllTopics(names)).error()).isEqualTo(ErrorCode.REJECTED);
   }
 }

@@ -26,9 +26,8 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * A whole group on one thread: a metadata log, coordinators that come and go, members that keep to
- * the rules of the protocol, and partitions with the real table of claims. Requests and answers
- * take any time and can get lost; members die without a word.
+ * A single-threaded simulation of a consumer group with its metadata log, coordinators and
+ * partitions. Messages can be delayed or lost, and members can crash.
  */
 final class GroupModel {
 
@@ -36,7 +35,7 @@ final class GroupModel {
   static final int SESSION_MILLIS = 3000;
   static final int RECORDS = 12;
 
-  /** One partition: the real claims, and what was truly processed by anybody. */
+  /** A partition's real claim table, and the records that were actually processed. */
   static final class Log {
     final ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
     final BitSet processed = new BitSet();
@@ -68,8 +67,6 @@ final class GroupModel {
     changed();
     coordinator.started(view, life + 1, now);
   }
-
-  // ------------------------------------------------------------------------------------- metadata
 
   private void changed() {
     view = new GroupCoordinator.View(new TreeMap<>(entries), ClusterTopics.of(topics));
@@ -107,8 +104,7 @@ final class GroupModel {
       return;
     }
     boolean lost = random.nextInt(10) == 0;
-    ProposalResult end =
-        ProposalResult.failed(Errors.info(ErrorCode.OUTCOME_UNKNOWN, "no answer of a majority"));
+    ProposalResult end = ProposalResult.failed(Errors.info(ErrorCode.OUTCOME_UNKNOWN, "no quorum"));
     if (!lost || random.nextBoolean()) {
       boolean tookEffect = append(next);
       if (!lost) {
@@ -130,8 +126,8 @@ final class GroupModel {
   }
 
   /**
-   * Another broker coordinates. What the older one proposed is in the log before the new one
-   * starts, or never; what it answered may still be under way.
+   * Fails over. The old coordinator's proposals commit first or never, but its responses may still
+   * be in flight.
    */
   void failOver() {
     while (!proposals.isEmpty()) {
@@ -146,7 +142,7 @@ final class GroupModel {
     perform(coordinator.started(view, life + 1, now));
   }
 
-  /** Ticks come when the coordinator wants them, and at no other time. */
+  /** Advances time and ticks only when the coordinator asks for it. */
   void pass(long millis) {
     long end = now + millis;
     while (coordinator.dueMillis() <= end) {
@@ -165,7 +161,7 @@ final class GroupModel {
     nothingIsDue();
   }
 
-  /** To look at every group, as if the metadata had changed, finds nothing to do. */
+  /** Checks that a full refresh finds no overdue work. */
   private void nothingIsDue() {
     if (random.nextInt(4) == 0) {
       long due = coordinator.dueMillis();
@@ -187,8 +183,6 @@ final class GroupModel {
     return life;
   }
 
-  // -------------------------------------------------------------------------------------- members
-
   ModelMember join(String instance) {
     ModelMember member = new ModelMember(this, "m" + ++born, instance);
     members.put(member.id, member);
@@ -201,7 +195,7 @@ final class GroupModel {
     return alive.isEmpty() ? null : alive.get(random.nextInt(alive.size()));
   }
 
-  /** A member of the group as the log has it that is alive and still works on the partition. */
+  /** Finds a live, committed member that still processes the partition. */
   ModelMember worker(GroupPartition partition, ModelMember besides) {
     for (ModelMember member : members.values()) {
       boolean in = entry() != null && entry().members().containsKey(member.id);

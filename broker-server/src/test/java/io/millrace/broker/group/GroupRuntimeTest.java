@@ -19,12 +19,12 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** When the coordinator's thread wakes, by a clock that tests turn. */
+/** Tests when the coordinator thread wakes, using a manual clock. */
 class GroupRuntimeTest {
 
   private static final long HOUR_MILLIS = 3_600_000;
 
-  /** The thread of one coordinator: counts what it runs. */
+  /** A scheduler that counts the tasks that it runs. */
   private final class Wakes implements Scheduler {
     int count;
     int waiting;
@@ -53,7 +53,7 @@ class GroupRuntimeTest {
       };
     }
 
-    /** How often it wakes in so much time. */
+    /** Advances the clock and returns the number of wake-ups. */
     int during(long millis) {
       int before = count;
       cluster.scheduler.advance(millis);
@@ -109,7 +109,7 @@ class GroupRuntimeTest {
     return beat(member).setKind(HeartbeatKind.HEARTBEAT_JOIN);
   }
 
-  /** Exactly one answer, or none yet. */
+  /** Accepts at most one response. */
   private static AtomicReference<Message> send(
       GroupRuntime to, GroupHeartbeatRequest.Builder request) {
     AtomicReference<Message> answer = new AtomicReference<>();
@@ -119,7 +119,7 @@ class GroupRuntimeTest {
     return answer;
   }
 
-  /** A member that is in the group, and its heartbeat that waits. */
+  /** Joins a member and returns its parked heartbeat. */
   private AtomicReference<Message> joined(String member) {
     AtomicReference<Message> answer = send(first, join(member));
     cluster.scheduler.advance(5);
@@ -139,7 +139,7 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void withoutAnyGroupNothingWakesItButTheMetadata() {
+  void wakesOnlyForMetadataWithoutGroups() {
     assertThat(one.during(HOUR_MILLIS)).isZero();
     assertThat(two.during(HOUR_MILLIS)).isZero();
     assertThat(one.waiting + two.waiting).isZero();
@@ -148,15 +148,15 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void aMemberWakesItWhenItsPollAndItsSessionEndAndAnEmptyGroupNotAtAll() {
+  void wakesOnlyForPollAndSessionTimeouts() {
     AtomicReference<Message> poll = joined("a");
     assertThat(one.during(1998)).isZero();
     assertThat(one.during(1)).isEqualTo(1);
     assertThat(poll.get()).isInstanceOf(GroupHeartbeatResponse.class);
-    // Silent from now on: its session ends 6 s after its last heartbeat, 4 s from here.
+    // The session expires 6 s after the last heartbeat, which is 4 s from now.
     assertThat(one.during(3999)).isZero();
     assertThat(members()).isEqualTo(1);
-    assertThat(one.during(10)).as("the end, the entry, what the entry changed").isBetween(2, 4);
+    assertThat(one.during(10)).as("expiry, proposal result and metadata change").isBetween(2, 4);
     assertThat(members()).isZero();
     assertThat(one.during(HOUR_MILLIS)).isLessThanOrEqualTo(1);
     assertThat(one.during(HOUR_MILLIS)).isZero();
@@ -165,7 +165,7 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void aHundredPollsThatEndAboutTogetherTakeFewWakes() {
+  void nearbyTimeoutsShareWakeUps() {
     List<AtomicReference<Message>> polls = new ArrayList<>();
     for (int i = 0; i < 100; i++) {
       GroupHeartbeatRequest.Builder request = join("m").setGroup("group-" + i);
@@ -180,14 +180,14 @@ class GroupRuntimeTest {
                   .setRevision(revision)
                   .setMaxWaitMillis(2000)));
     }
-    // The first ends 1,500 ms from here, the last 2,000 ms.
+    // The polls end between 1,500 and 2,000 ms from now.
     assertThat(polls).allMatch(poll -> poll.get() == null);
     assertThat(one.during(2050)).isBetween(10, 13);
     assertThat(polls).allMatch(poll -> poll.get() instanceof GroupHeartbeatResponse);
   }
 
   @Test
-  void anEntryThatFailedIsTriedAgainByTimeAlone() {
+  void retriesFailedProposalOnTimer() {
     cluster.holdCommits = true;
     AtomicReference<Message> answer = send(first, join("a"));
     cluster.scheduler.advance(5000);
@@ -202,7 +202,7 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void whoWaitsIsToldAtOnceOfAnotherCoordinatorWhichGivesAFullSession() {
+  void failoverFailsWaitingRequestsAndRestartsSessions() {
     AtomicReference<Message> poll = joined("a");
     cluster.elect(2);
     cluster.scheduler.advance(0);
@@ -215,7 +215,7 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void aRestartOfTheReplicaEndsItsLeadershipForThoseWhoWait() {
+  void replicaRestartFailsWaitingRequests() {
     AtomicReference<Message> poll = joined("a");
     cluster.node(1).group.replicaRestarts();
     cluster.scheduler.advance(0);
@@ -224,7 +224,7 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void closeAnswersAllThatWasTakenAndEndsTheThreadAfterThat() {
+  void closeRespondsToAcceptedRequestsBeforeStopping() {
     AtomicReference<Message> poll = joined("a");
     AtomicReference<Message> joining = send(first, join("b"));
     first.close();
@@ -240,11 +240,11 @@ class GroupRuntimeTest {
   }
 
   @Test
-  void aStepThatFailsDoesNotEndTheTicks() {
+  void ticksContinueAfterFailedStep() {
     AtomicReference<Message> poll = joined("a");
     first.list(
         groups -> {
-          throw new IllegalStateException("a receiver's fault");
+          throw new IllegalStateException("callback failure");
         });
     cluster.scheduler.advance(2100);
     assertThat(poll.get()).isInstanceOf(GroupHeartbeatResponse.class);

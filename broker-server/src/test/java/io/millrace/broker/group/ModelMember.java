@@ -17,13 +17,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * A consumer with its real membership, at whatever pace the test gives it; what it does with its
- * partitions is modelled.
- */
+/** A simulated consumer that uses the client's real membership state machine. */
 final class ModelMember {
 
-  /** A heartbeat on its way to the coordinator, there, or its answer on the way back. */
+  /** An in-flight heartbeat and its response. */
   final class Call implements RequestHandle {
     final GroupHeartbeatRequest request;
     final long number;
@@ -39,7 +36,7 @@ final class ModelMember {
 
     void answered(Message response) {
       if (answer != null) {
-        model.problems.add(id + " was answered twice");
+        model.problems.add(id + " got two responses");
       }
       answer = response;
     }
@@ -84,8 +81,6 @@ final class ModelMember {
     return mine != null && mine.claimed && !mine.releasing;
   }
 
-  // ---------------------------------------------------------------------------------- heartbeats
-
   void send() {
     GroupHeartbeatRequest.Builder request = heartbeat();
     long number = membership.next(request);
@@ -102,7 +97,7 @@ final class ModelMember {
         .setMaxWaitMillis(1000);
   }
 
-  /** The oldest heartbeat that is still on its way arrives. */
+  /** Delivers the oldest in-flight heartbeat. */
   void deliver() {
     for (Call call : calls) {
       if (!call.delivered) {
@@ -118,7 +113,7 @@ final class ModelMember {
     }
   }
 
-  /** The oldest answer arrives, if there is one. */
+  /** Delivers the oldest response, if there is one. */
   void receive() {
     Call first = calls.peek();
     if (first == null || first.answer == null) {
@@ -138,7 +133,7 @@ final class ModelMember {
     }
   }
 
-  /** The connection breaks: what is under way is lost on both ways. */
+  /** Drops all in-flight messages in both directions. */
   void disconnect() {
     calls.removeIf(call -> !call.delivered || call.answer != null || call.life == model.life());
     sendIfNoneIsUnderWay();
@@ -181,9 +176,7 @@ final class ModelMember {
     return new GroupPartition(PartitionId.fromBytes(claim.getTopicId()), claim.getPartition());
   }
 
-  // ---------------------------------------------------------------------------------------- work
-
-  /** Does one thing that is to be done; false when there is none. */
+  /** Performs one step of work, or returns false if there is none. */
   boolean work() {
     List<GroupPartition> mine = new ArrayList<>(held.keySet());
     int start = mine.isEmpty() ? 0 : model.random.nextInt(mine.size());
@@ -233,8 +226,6 @@ final class ModelMember {
     mine.claimed = true;
     mine.position = outcome.after().processed().offset();
   }
-
-  // ----------------------------------------------------------------------------------------- end
 
   void leave() {
     held.forEach(

@@ -5,10 +5,7 @@ import io.netty.buffer.ByteBuf;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import java.util.concurrent.atomic.AtomicLong;
 
-/**
- * Counts all bytes that were ever asked for, those that are not given back, and the most that these
- * ever were.
- */
+/** Tracks the total, current and peak allocated bytes. */
 final class CountingAllocator extends AbstractByteBufAllocator {
 
   private final UnpooledByteBufAllocator real = new UnpooledByteBufAllocator(true, true);

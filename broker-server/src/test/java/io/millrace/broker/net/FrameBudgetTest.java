@@ -16,7 +16,7 @@ class FrameBudgetTest {
   }
 
   @Test
-  void grantsAtOnceWhatFits() {
+  void grantsImmediatelyWithinLimit() {
     FrameBudget.Grant a = reserve("a", 60);
     FrameBudget.Grant b = reserve("b", 40);
     assertThat(a.isGranted()).isTrue();
@@ -30,7 +30,7 @@ class FrameBudgetTest {
   }
 
   @Test
-  void servesThoseWhoWaitInOrderAlsoWhenALaterOneWouldFit() {
+  void grantsInFifoOrder() {
     FrameBudget.Grant first = reserve("first", 90);
     FrameBudget.Grant large = reserve("large", 80);
     FrameBudget.Grant small = reserve("small", 5);
@@ -43,7 +43,7 @@ class FrameBudgetTest {
   }
 
   @Test
-  void whoLeavesTheQueueLetsTheNextIn() {
+  void cancelledWaiterUnblocksTheNext() {
     FrameBudget.Grant first = reserve("first", 90);
     FrameBudget.Grant large = reserve("large", 80);
     FrameBudget.Grant small = reserve("small", 5);
@@ -56,7 +56,7 @@ class FrameBudgetTest {
   }
 
   @Test
-  void aFrameAsLargeAsTheBudgetGetsThroughAlone() {
+  void grantsFrameAsLargeAsTheBudget() {
     FrameBudget.Grant whole = reserve("whole", 100);
     FrameBudget.Grant next = reserve("next", 100);
     whole.release();

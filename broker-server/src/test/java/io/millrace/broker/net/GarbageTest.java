@@ -23,7 +23,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What is no request costs next to no memory, is counted, and closes the connection. */
+/** Invalid input must close the connection, be counted and use almost no memory. */
 class GarbageTest {
 
   private static final long MAX_BYTES = 64 * 1024;
@@ -83,14 +83,14 @@ class GarbageTest {
 
   @ParameterizedTest(name = "{0}")
   @MethodSource("garbage")
-  void closesCountedAndCheap(String name, byte[] bytes, CloseReason reason) {
+  void closesConnectionWithBoundedMemory(String name, byte[] bytes, CloseReason reason) {
     EmbeddedChannel channel = new EmbeddedChannel();
     channel.config().setAllocator(allocator);
     NettyConnection connection =
         new NettyConnection(
             channel, config, counters, outBudget, peerLoops, new NetworkFaults(), false);
     server.addHandlers(channel, connection);
-    // In pieces, as a network may bring it.
+    // Deliver the bytes in fragments.
     for (int i = 0; i < bytes.length && channel.isOpen(); i += 7) {
       channel.writeInbound(Unpooled.copiedBuffer(bytes, i, Math.min(7, bytes.length - i)));
     }

@@ -42,8 +42,8 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Strangers at the broker's port, over real sockets: each is closed at once, costs less than 64 KiB
- * in all, is counted, and has no Raft message parsed.
+ * Attacks the handshake over real sockets. Each attacker must be disconnected and counted, use less
+ * than 64 KiB, and never reach the Raft parser.
  */
 @Timeout(60)
 class HostileBytesTest {
@@ -53,7 +53,7 @@ class HostileBytesTest {
   private static final ClusterSecret SECRET = ClusterSecret.random();
   private static final String GROUP = "group";
 
-  /** Well formed for the parser, had it been asked: RequestVote with the highest term. */
+  /** A well-formed RequestVote with the highest possible term. */
   private static final RaftHeader VOTE = RaftHeader.newBuilder().setType(1).setGroup(GROUP).build();
 
   private final NetworkCounters counters = new NetworkCounters();
@@ -68,7 +68,7 @@ class HostileBytesTest {
   @BeforeEach
   void start() throws IOException {
     NetworkConfig defaults = NetworkConfig.from(TestConfigs.defaults());
-    // So long that no timeout can be what closes a connection.
+    // Long timeouts ensure that they are not the reason for a close.
     NetworkConfig config =
         new NetworkConfig(
             1,
@@ -106,7 +106,6 @@ class HostileBytesTest {
     await().untilAsserted(() -> assertThat(allocator.used()).isZero());
   }
 
-  /** What a stranger does after it has connected. */
   private interface Attack {
     void run(RawClient client) throws IOException;
   }
@@ -132,7 +131,7 @@ class HostileBytesTest {
         attack(
             "oversized length", CloseReason.FRAME_TOO_LARGE, bytes(prefix(ApiKind.RAFT, 1 << 30))),
         attack(
-            "length over that of the handshake",
+            "length above the handshake limit",
             CloseReason.FRAME_TOO_LARGE,
             bytes(prefix(ApiKind.RAFT, NetworkConfig.HANDSHAKE_FRAME_BYTES + 1))),
         attack(
@@ -159,7 +158,7 @@ class HostileBytesTest {
             CloseReason.UNAUTHENTICATED,
             client -> client.send(ApiKind.TRANSFER_LEADER, 1, VOTE)),
         attack(
-            "RAFT behind PEER_HELLO, without proof",
+            "RAFT after PEER_HELLO, without proof",
             CloseReason.UNAUTHENTICATED,
             client -> {
               hello(client);
@@ -170,7 +169,7 @@ class HostileBytesTest {
             CloseReason.UNAUTHENTICATED,
             HostileBytesTest::everythingAtOnce),
         attack(
-            "HELLO behind PEER_HELLO",
+            "HELLO after PEER_HELLO",
             CloseReason.UNAUTHENTICATED,
             client -> {
               hello(client);
@@ -201,7 +200,7 @@ class HostileBytesTest {
             CloseReason.UNAUTHENTICATED,
             HostileBytesTest::otherDirection),
         attack(
-            "a proof that is no message",
+            "an unparsable proof",
             CloseReason.MALFORMED_FRAME,
             client -> {
               hello(client);
@@ -281,7 +280,8 @@ class HostileBytesTest {
 
   @ParameterizedTest(name = "{0}")
   @MethodSource("attacks")
-  void isClosedCountedAndCheap(String name, CloseReason counted, Attack attack) throws IOException {
+  void closesConnectionWithBoundedMemory(String name, CloseReason counted, Attack attack)
+      throws IOException {
     long begun = System.nanoTime();
     try (RawClient client = new RawClient(address)) {
       attack.run(client);
@@ -301,9 +301,9 @@ class HostileBytesTest {
     assertThat(authenticated).hasValue(0);
   }
 
-  /** Every read takes a buffer and gives it back, so the most at a time counts here. */
+  /** Each read allocates and frees a buffer, so this test checks the peak. */
   @Test
-  void aLargeFrameInPiecesHoldsLittleAtATime() throws IOException {
+  void fragmentedFrameUsesBoundedMemory() throws IOException {
     byte[] frame =
         RawClient.frame(ApiKind.RAFT, 1, VOTE, new byte[NetworkConfig.HANDSHAKE_FRAME_BYTES - 100]);
     assertThat(frame.length).isGreaterThan(NetworkConfig.HANDSHAKE_FRAME_BYTES - 100);
@@ -320,15 +320,15 @@ class HostileBytesTest {
     assertThat(raft.parsedCount()).isZero();
   }
 
-  /** Answers, if there are any, and then the end; a connection that stays open is a timeout. */
+  /** Reads until the connection closes. Times out if it stays open. */
   private static void readToTheEnd(RawClient client) throws IOException {
     while (!client.isClosed()) {
-      // A byte of an answer.
+      // Discard responses.
     }
   }
 
   @Test
-  void aProofIsGoodOnItsOwnConnectionOnly() throws IOException {
+  void rejectsReplayedProof() throws IOException {
     PeerHelloRequest hello = RawClient.peerHelloOf("shop", 2);
     PeerProofRequest proof;
     try (RawClient broker = new RawClient(address)) {
@@ -347,8 +347,8 @@ class HostileBytesTest {
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(answer.error().getText())
           .isEqualTo(
-              "who came as broker 2 does not know the secret of this cluster; give all brokers the"
-                  + " same cluster.secret.file");
+              "Broker 2 has the wrong cluster secret. Use the same cluster.secret.file"
+                  + " everywhere");
       assertThat(replay.isClosed()).isTrue();
     }
     assertThat(authenticated).hasValue(1);
@@ -358,7 +358,7 @@ class HostileBytesTest {
 
   /** The other tests would also pass if nothing were ever parsed. */
   @Test
-  void theRightProofOpensTheWayToRaft() throws IOException {
+  void validProofAllowsRaftRequests() throws IOException {
     try (RawClient broker = new RawClient(address)) {
       broker.peerHello("shop", 2, SECRET);
       broker.send(ApiKind.RAFT, 3, VOTE, (byte) 10, (byte) 0);

@@ -22,6 +22,7 @@ import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.security.ClusterSecret;
 import io.millrace.broker.security.PeerCredentials;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.BrokerStatusRequest;
@@ -95,7 +96,7 @@ class NettyServerTest {
   void stop() {
     if (server != null) {
       server.close();
-      // Every buffer has one owner, and each of them gave it back.
+      // No buffer may leak.
       await()
           .untilAsserted(
               () -> {
@@ -178,10 +179,8 @@ class NettyServerTest {
         .orElseThrow();
   }
 
-  // ------------------------------------------------------------------------------------ handshake
-
   @Test
-  void helloTellsWhoAnswers() throws IOException {
+  void helloIdentifiesTheBroker() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {
       HelloResponse hello = client.hello().header(HelloResponse.parser());
@@ -196,7 +195,7 @@ class NettyServerTest {
   }
 
   @Test
-  void helloRefusesAnotherVersionAndLetsTheClientTryAgain() throws IOException {
+  void helloRejectsUnsupportedVersionAndAllowsRetry() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {
       client.send(
@@ -205,13 +204,13 @@ class NettyServerTest {
       assertThat(answer.correlation()).isEqualTo(7);
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION.number());
       assertThat(answer.error().getText())
-          .isEqualTo("protocol versions 2..3 are offered, this broker speaks 1..1");
+          .isEqualTo("Protocol versions 2..3 are not supported. Use version 1");
       assertThat(client.hello().error().getCode()).isZero();
     }
   }
 
   @Test
-  void helloForAnotherClusterIsRefusedNamingBoth() throws IOException {
+  void helloRejectsWrongCluster() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {
       client.send(
@@ -222,7 +221,7 @@ class NettyServerTest {
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.CLUSTER_MISMATCH.number());
       assertThat(answer.error().getText())
           .isEqualTo(
-              "the client wants cluster bank, this broker belongs to shop; correct the bootstrap"
+              "Expected cluster bank, but the broker belongs to shop. Check the bootstrap"
                   + " addresses");
       assertThat(client.isClosed()).isTrue();
     }
@@ -230,7 +229,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aRequestBeforeHelloIsRefused() throws IOException {
+  void rejectsRequestBeforeHello() throws IOException {
     AtomicInteger calls = new AtomicInteger();
     handle(ApiKind.METADATA, (request, responder) -> calls.incrementAndGet());
     start(config());
@@ -238,17 +237,15 @@ class NettyServerTest {
       client.send(ApiKind.METADATA, 3, MetadataRequest.getDefaultInstance());
       RawClient.Answer answer = client.read();
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(answer.error().getText()).isEqualTo("METADATA came before HELLO; say HELLO first");
+      assertThat(answer.error().getText()).isEqualTo("METADATA is not allowed before HELLO");
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(calls).hasValue(0);
     assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
   }
 
-  // ------------------------------------------------------------------------------------ bad input
-
   @Test
-  void randomBytesCloseTheConnectionAndTheBrokerLives() throws IOException {
+  void randomBytesCloseOnlyTheirConnection() throws IOException {
     handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
     start(config());
     Random random = new Random(42);
@@ -270,7 +267,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aTlsHandshakeAndHttpAreGarbage() throws IOException {
+  void closesTlsAndHttpConnections() throws IOException {
     start(config());
     try (RawClient tls = new RawClient(address);
         RawClient http = new RawClient(address)) {
@@ -283,7 +280,7 @@ class NettyServerTest {
   }
 
   @Test
-  void anUnknownFrameVersionCloses() throws IOException {
+  void closesOnUnknownFrameVersion() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {
       byte[] frame =
@@ -296,7 +293,7 @@ class NettyServerTest {
   }
 
   @Test
-  void anOversizedLengthIsAnsweredBeforeTheConnectionCloses() throws IOException {
+  void reportsOversizedFrameBeforeClosing() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {
       client.write(prefix(ApiKind.PRODUCE.code(), 77, NetworkConfig.HANDSHAKE_FRAME_BYTES + 1));
@@ -305,15 +302,15 @@ class NettyServerTest {
       assertThat(answer.correlation()).isEqualTo(77);
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.FRAME_TOO_LARGE.number());
       assertThat(answer.error().getText())
-          .isEqualTo("frame of 4097 bytes is over the limit of 4096 on this connection");
+          .isEqualTo("Frame of 4097 bytes exceeds the limit of 4096 on this connection");
       assertThat(client.isClosed()).isTrue();
     }
     try (RawClient client = connect()) {
       client.write(prefix(ApiKind.PRODUCE.code(), 78, FRAME_BYTES + 1));
-      // The rest that the client still sends must not make the answer disappear.
+      // The remaining input must not cause a reset that discards the response.
       client.write(new byte[300_000]);
       assertThat(client.read().error().getText())
-          .isEqualTo("frame of 4194305 bytes is over the limit of 4194304 on this connection");
+          .isEqualTo("Frame of 4194305 bytes exceeds the limit of 4194304 on this connection");
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.FRAME_TOO_LARGE)).isEqualTo(2);
@@ -331,7 +328,7 @@ class NettyServerTest {
   }
 
   @Test
-  void anUnknownKindIsAnsweredAndTheConnectionLives() throws IOException {
+  void unknownKindKeepsConnectionOpen() throws IOException {
     handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
     start(config());
     try (RawClient client = connect()) {
@@ -343,7 +340,8 @@ class NettyServerTest {
       assertThat(answer.kindCode()).isEqualTo(55);
       assertThat(answer.correlation()).isEqualTo(5);
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNKNOWN_API.number());
-      assertThat(answer.error().getText()).isEqualTo("request kind 55 is not known to this broker");
+      assertThat(answer.error().getText())
+          .isEqualTo("Request kind 55 is not supported by this broker");
       client.send(ApiKind.METADATA, 6, MetadataRequest.getDefaultInstance());
       assertThat(client.read().correlation()).isEqualTo(6);
     }
@@ -351,7 +349,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aKindWithoutAHandlerIsUnknownToo() throws IOException {
+  void kindWithoutHandlerIsUnknown() throws IOException {
     start(config());
     try (RawClient client = connect()) {
       client.send(ApiKind.BROKER_STATUS, 5, BrokerStatusRequest.getDefaultInstance());
@@ -360,7 +358,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aHeaderThatIsNoMessageIsAnsweredAndTheConnectionLives() throws IOException {
+  void unparsableHeaderKeepsConnectionOpen() throws IOException {
     handle(
         ApiKind.METADATA,
         (request, responder) -> {
@@ -375,14 +373,14 @@ class NettyServerTest {
       RawClient.Answer answer = client.read();
       assertThat(answer.correlation()).isEqualTo(8);
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
-      assertThat(answer.error().getText()).startsWith("header of METADATA request (3 bytes)");
+      assertThat(answer.error().getText()).startsWith("Header of METADATA request (3 bytes)");
       client.send(ApiKind.METADATA, 9, MetadataRequest.getDefaultInstance());
       assertThat(client.read().correlation()).isEqualTo(9);
     }
   }
 
   @Test
-  void aResponseFrameToTheBrokerIsRefused() throws IOException {
+  void rejectsResponseFrame() throws IOException {
     start(config());
     try (RawClient client = connect()) {
       byte[] frame =
@@ -396,7 +394,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aRequestBetweenBrokersFromAClientIsRefused() throws IOException {
+  void rejectsInterBrokerRequestFromClient() throws IOException {
     AtomicInteger calls = new AtomicInteger();
     handle(ApiKind.RAFT, (request, responder) -> calls.incrementAndGet());
     start(config());
@@ -407,7 +405,9 @@ class NettyServerTest {
         RawClient.Answer answer = attacker.read();
         assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
         assertThat(answer.error().getText())
-            .contains("RAFT is a request between brokers; 127.0.0.1:", "has not sent a PEER_HELLO");
+            .contains(
+                "RAFT is an inter-broker request, but 127.0.0.1:",
+                "has not authenticated as a broker");
         assertThat(attacker.isClosed()).isTrue();
       }
     }
@@ -416,7 +416,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aFaultOfAHandlerIsAnsweredCountedAndLoggedOnce() throws IOException {
+  void handlerExceptionBecomesServerError() throws IOException {
     handle(
         ApiKind.METADATA,
         (request, responder) -> {
@@ -437,7 +437,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aSecondAnswerIsAFaultAndReleasesWhatItCarries() throws IOException {
+  void secondResponseThrowsAndReleasesItsPayload() throws IOException {
     AtomicInteger references = new AtomicInteger(-1);
     handle(
         ApiKind.METADATA,
@@ -461,10 +461,8 @@ class NettyServerTest {
     assertThat(counters.errorCount()).isEqualTo(2);
   }
 
-  // ---------------------------------------------------------------------------- order, pipelining
-
   @Test
-  void pipelinedRequestsReachTheHandlerInOrderAndAnswersMayOvertake() throws IOException {
+  void dispatchesInOrderAndAllowsReorderedResponses() throws IOException {
     List<Integer> seen = new CopyOnWriteArrayList<>();
     List<Runnable> parked = Collections.synchronizedList(new ArrayList<>());
     int count = 200;
@@ -497,7 +495,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aConnectionWithTooManyUnansweredRequestsIsNotRead() throws IOException {
+  void pausesReadsAtInFlightLimit() throws IOException {
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(ApiKind.PRODUCE, (request, responder) -> parked.add(responder));
     start(config(10, 64 << 20, 64 << 20, 4 << 20, 16));
@@ -528,7 +526,7 @@ class NettyServerTest {
   }
 
   @Test
-  void answersFromManyThreadsArriveWhole() throws Exception {
+  void concurrentResponsesAreNotInterleaved() throws Exception {
     int count = 500;
     handle(
         ApiKind.METADATA,
@@ -557,10 +555,8 @@ class NettyServerTest {
     }
   }
 
-  // ------------------------------------------------------------------------------- back-pressure
-
   @Test
-  void aReaderThatDoesNotReadStopsBeingServedAndCostsBoundedMemory() throws IOException {
+  void pausesClientThatDoesNotRead() throws IOException {
     AtomicInteger calls = new AtomicInteger();
     int responseBytes = 256 << 10;
     int requests = 400;
@@ -581,7 +577,7 @@ class NettyServerTest {
       }
       await().until(() -> counters.pauseCount() > 0);
       int served = calls.get();
-      // What one read of the socket brought is bounded by the flow control in front of the handler.
+      // Flow control also holds back frames that arrived in the same read.
       other.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
       assertThat(other.read().correlation()).isEqualTo(1);
       assertThat(calls.get()).isEqualTo(served).isLessThan(40);
@@ -597,7 +593,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aLargeFrameWaitsUntilAnotherGaveItsMemoryBack() throws IOException {
+  void largeFrameWaitsForMemory() throws IOException {
     List<Integer> seen = new CopyOnWriteArrayList<>();
     handle(
         ApiKind.PRODUCE,
@@ -639,7 +635,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aConnectionThatDiesGivesItsReservationBack() throws IOException {
+  void closedConnectionReleasesReservation() throws IOException {
     handle(
         ApiKind.PRODUCE,
         (request, responder) -> responder.respond(ProduceResponse.getDefaultInstance()));
@@ -658,7 +654,7 @@ class NettyServerTest {
   }
 
   @Test
-  void connectionsBeyondTheLimitAreToldAndBrokersStillGetIn() throws IOException {
+  void connectionLimitRejectsClientsButAdmitsBrokers() throws IOException {
     start(config(2, 64 << 20, 64 << 20, 4 << 20, 100));
     try (RawClient first = connect();
         RawClient second = connect();
@@ -676,7 +672,7 @@ class NettyServerTest {
   }
 
   @Test
-  void connectionsThatStandStillAreClosed() throws IOException {
+  void closesStalledConnections() throws IOException {
     handle(
         ApiKind.FETCH,
         (request, responder) ->
@@ -696,15 +692,15 @@ class NettyServerTest {
       await().until(() -> counters.closedCount(CloseReason.STALLED_RESPONSE) == 1);
       assertThat(counters.closedCount(CloseReason.HANDSHAKE_TIMEOUT)).isEqualTo(1);
       assertThat(counters.closedCount(CloseReason.STALLED_REQUEST)).isEqualTo(1);
-      // A connection without work lives for ever.
+      // An idle connection stays open.
       idle.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       assertThat(idle.read().correlation()).isEqualTo(2);
     }
   }
 
-  /** The system's own values would keep the connection of a client that is gone for hours. */
+  /** The OS defaults would keep a dead client's connection for hours. */
   @Test
-  void silentConnectionsAreProbedSoon() throws IOException {
+  void shortensTcpKeepalive() throws IOException {
     List<Integer> idleSeconds = new CopyOnWriteArrayList<>();
     handle(
         ApiKind.METADATA,
@@ -722,7 +718,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aFrameThatTricklesGivesItsMemoryBack() throws IOException {
+  void slowFrameLosesItsReservation() throws IOException {
     start(new NetworkConfig(1, 1, FRAME_BYTES, 10, FRAME_BYTES, 64 << 20, 4 << 20, 100, 5000, 300));
     try (RawClient trickling = connect()) {
       trickling.write(prefix(ApiKind.PRODUCE.code(), 1, 3 << 20));
@@ -740,10 +736,8 @@ class NettyServerTest {
     await().until(() -> gauge("network.in.bytes") == 0);
   }
 
-  // ---------------------------------------------------------------------------------------- peers
-
   @Test
-  void aBrokerMovesToTheEventLoopsOfThePeers() throws IOException {
+  void movesBrokerToPeerEventLoop() throws IOException {
     List<String> threads = new CopyOnWriteArrayList<>();
     List<Integer> senders = new CopyOnWriteArrayList<>();
     handle(
@@ -781,12 +775,12 @@ class NettyServerTest {
       client.read();
     }
     assertThat(senders).hasSize(48).containsOnly(2);
-    assertThat(threads.subList(0, 48)).allMatch(name -> name.startsWith("net-peer-test"));
-    assertThat(threads.get(48)).startsWith("net-client-test");
+    assertThat(threads.subList(0, 48)).allMatch(name -> name.startsWith("net-peer-1"));
+    assertThat(threads.get(48)).startsWith("net-client-1");
   }
 
   @Test
-  void framesBehindAProofWaitForTheMove() throws IOException {
+  void framesAfterProofWaitForTheMove() throws IOException {
     List<String> threads = new CopyOnWriteArrayList<>();
     handle(
         ApiKind.RAFT,
@@ -813,11 +807,11 @@ class NettyServerTest {
         }
       }
     }
-    assertThat(threads).hasSize(60).allMatch(name -> name.startsWith("net-peer-test"));
+    assertThat(threads).hasSize(60).allMatch(name -> name.startsWith("net-peer-1"));
   }
 
   @Test
-  void anIsolatedBrokerIsNeitherHeardNorAnswered() throws IOException {
+  void isolationDropsRequestsAndResponses() throws IOException {
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(
         ApiKind.RAFT,
@@ -837,9 +831,9 @@ class NettyServerTest {
       parked.get(0).respond(RaftResponseHeader.getDefaultInstance());
       broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance());
       await().until(() -> gauge("net.bytes.in") > 0 && counters.requestCount(ApiKind.RAFT) == 1);
-      // What a broker waits for does not hold up the end of this one.
+      // A peer's in-flight requests do not delay shutdown.
       assertThat(server.drain(5_000)).isTrue();
-      await().until(() -> gauge("net.unanswered") == 0);
+      await().until(() -> gauge("net.requests.inflight") == 0);
       faults.heal();
       broker.send(ApiKind.RAFT, 4, RaftHeader.getDefaultInstance());
       assertThat(broker.read().correlation()).isIn(3, 4);
@@ -847,7 +841,7 @@ class NettyServerTest {
   }
 
   @Test
-  void theHandshakeOfAnIsolatedBrokerIsSwallowedAndItsConnectionStaysOpen() throws IOException {
+  void isolationDropsHandshakeWithoutClosing() throws IOException {
     start(config());
     faults.isolateFrom(2);
     PeerHelloRequest hello = RawClient.peerHelloOf("shop", 2);
@@ -865,7 +859,7 @@ class NettyServerTest {
   }
 
   @Test
-  void oneWayABrokerIsHeardAndNotAnswered() throws IOException {
+  void oneWayFaultDropsOnlyResponses() throws IOException {
     handle(
         ApiKind.RAFT,
         (request, responder) -> responder.respond(RaftResponseHeader.getDefaultInstance()));
@@ -875,16 +869,16 @@ class NettyServerTest {
       faults.set(2, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
       broker.send(ApiKind.RAFT, 2, RaftHeader.getDefaultInstance());
       await().until(() -> counters.requestCount(ApiKind.RAFT) == 1);
-      await().until(() -> gauge("net.unanswered") == 0);
+      await().until(() -> gauge("net.requests.inflight") == 0);
       faults.heal();
       broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance());
       assertThat(broker.read().correlation()).isEqualTo(3);
     }
   }
 
-  /** The connection moves to another event loop while messages on it are late. */
+  /** The connection changes its event loop while messages are delayed. */
   @Test
-  void lateRequestsAndAnswersKeepTheirOrderFromTheHandshakeOn() throws IOException {
+  void delayedMessagesKeepTheirOrder() throws IOException {
     Set<String> threads = ConcurrentHashMap.newKeySet();
     handle(
         ApiKind.RAFT,
@@ -905,14 +899,14 @@ class NettyServerTest {
       for (int i = 0; i < 200; i++) {
         assertThat(broker.read().correlation()).isEqualTo(10 + i);
       }
-      // Left late at the end: the buffers are looked at when the server has closed.
+      // Leave messages delayed, so that the leak check after shutdown covers them.
       broker.send(ApiKind.RAFT, 1, RaftHeader.getDefaultInstance(), new byte[100]);
     }
-    assertThat(threads).allMatch(name -> name.startsWith("net-peer-test"));
+    assertThat(threads).allMatch(name -> name.startsWith("net-peer-1"));
   }
 
   @Test
-  void brokersThatDoNotBelongHereAreRefused() throws IOException {
+  void rejectsForeignBrokers() throws IOException {
     start(config());
     try (RawClient otherCluster = new RawClient(address);
         RawClient sameId = new RawClient(address);
@@ -920,26 +914,24 @@ class NettyServerTest {
         RawClient client = connect()) {
       assertThat(otherCluster.peerHello("bank", 2, SECRET).error().getText())
           .isEqualTo(
-              "broker 2 of cluster bank came to broker 1 of cluster shop; correct"
+              "Broker 2 of cluster bank connected to broker 1 of cluster shop. Check"
                   + " cluster.brokers");
       assertThat(otherCluster.isClosed()).isTrue();
       assertThat(sameId.peerHello("shop", 1, SECRET).error().getText())
-          .startsWith("two brokers say that they are broker 1: incarnations incarnation-1 and ");
+          .startsWith("Two brokers have id 1 (incarnations incarnation-1 and ");
       assertThat(sameId.isClosed()).isTrue();
       RawClient.Answer mismatch = otherIncarnation.peerHello("shop", 9, SECRET);
       assertThat(mismatch.error().getCode()).isEqualTo(ErrorCode.INCARNATION_MISMATCH.number());
       assertThat(mismatch.error().getText()).isEqualTo("broker 9 has another incarnation");
       assertThat(otherIncarnation.isClosed()).isTrue();
       assertThat(client.peerHello("shop", 2, SECRET).error().getText())
-          .isEqualTo("PEER_HELLO must be the first request of a connection");
+          .isEqualTo("PEER_HELLO must be the first request");
       assertThat(client.isClosed()).isTrue();
     }
   }
 
-  // --------------------------------------------------------------------------------- file regions
-
   @Test
-  void slicesArriveAsTheBytesOfTheFileAndAreReleased() throws IOException {
+  void sendsAndReleasesSlices() throws IOException {
     Path path = dir.resolve("segment");
     byte[] content = new byte[3 << 20];
     new Random(7).nextBytes(content);
@@ -957,7 +949,7 @@ class NettyServerTest {
         });
     start(config());
     try (RawClient client = connect()) {
-      // Small ones are copied, large ones are not; both must be the same bytes.
+      // Cover both the copying path and the sendfile path.
       for (int size : new int[] {1, 1_000, 5_461, 5_462, 100_000, 700_001}) {
         client.send(ApiKind.FETCH, size, FetchRequest.getDefaultInstance());
         ByteBuffer expected = ByteBuffer.allocate(3 * size);
@@ -974,7 +966,7 @@ class NettyServerTest {
   }
 
   @Test
-  void slicesOfAConnectionThatDiesAreReleased() throws IOException {
+  void closedConnectionReleasesSlices() throws IOException {
     Path path = dir.resolve("segment");
     Files.write(path, new byte[1 << 20]);
     TestSlices.OpenFile file = new TestSlices.OpenFile(new LocalDisk(), path);
@@ -1020,7 +1012,7 @@ class NettyServerTest {
   }
 
   @Test
-  void aFileThatIsShorterThanItsSliceClosesTheConnection() throws IOException {
+  void truncatedFileClosesConnection() throws IOException {
     Path path = dir.resolve("segment");
     Files.write(path, new byte[100_000]);
     TestSlices.OpenFile file = new TestSlices.OpenFile(new LocalDisk(), path);
@@ -1044,10 +1036,8 @@ class NettyServerTest {
     await().until(() -> gauge("network.out.bytes") == 0);
   }
 
-  // ------------------------------------------------------------------------------ start and stop
-
   @Test
-  void anAddressInUseIsOneClearLine() throws IOException {
+  void reportsAddressInUse() throws IOException {
     start(config());
     try (NettyServer second =
         new NettyServer(
@@ -1060,13 +1050,13 @@ class NettyServerTest {
       assertThatThrownBy(() -> second.start(address))
           .isInstanceOf(IOException.class)
           .hasMessageStartingWith(
-              "cannot listen on 127.0.0.1:" + address.getPort() + ": Address already in use")
-          .hasMessageEndingWith("; stop what uses that address, or set another listen");
+              "Cannot listen on 127.0.0.1:" + address.getPort() + ": Address already in use")
+          .hasMessageEndingWith(". Free the port or change the listen setting");
     }
   }
 
   @Test
-  void drainRefusesNewWorkAndWaitsForWhatIsOpen() throws Exception {
+  void drainRejectsNewRequestsAndAwaitsInFlightOnes() throws Exception {
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(ApiKind.PRODUCE, (request, responder) -> parked.add(responder));
     handle(
@@ -1095,12 +1085,11 @@ class NettyServerTest {
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.SHUTDOWN)).isEqualTo(1);
-    // An answer after the end is dropped.
     assertThat(server.connectionCount()).isZero();
   }
 
   @Test
-  void anAnswerAfterTheEndIsDropped() throws IOException {
+  void dropsResponseAfterShutdown() throws IOException {
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(ApiKind.PRODUCE, (request, responder) -> parked.add(responder));
     start(config());
@@ -1114,7 +1103,7 @@ class NettyServerTest {
   }
 
   @Test
-  void everyCounterHasItsNameFromTheStart() throws IOException {
+  void reportsAllCountersFromStartup() throws IOException {
     start(config());
     List<String> names = server.gauges().stream().map(Gauge::getName).toList();
     assertThat(names)
@@ -1128,5 +1117,40 @@ class NettyServerTest {
             "net.errors");
     assertThat(server.gauges()).allMatch(gauge -> gauge.getUsed() == 0);
     assertThat(server.gauges().get(0).getLimit()).isEqualTo(100);
+  }
+
+  @Test
+  void closesClientWhoseDelayedResponsesWouldExhaustMemory() throws IOException {
+    List<Responder> parked = new CopyOnWriteArrayList<>();
+    handle(ApiKind.METADATA, (request, responder) -> parked.add(responder));
+    start(config(100, 64 << 20, 1 << 20, 1 << 20, 256));
+    var large = MetadataResponse.newBuilder().setClusterId("x".repeat(1 << 20)).build();
+    try (RawClient client = connect()) {
+      for (int i = 0; i < 50; i++) {
+        client.send(ApiKind.METADATA, i, MetadataRequest.getDefaultInstance());
+      }
+      await().until(() -> parked.size() == 50);
+      for (Responder responder : parked) {
+        responder.respond(large);
+        assertThat(allocator.metric().usedDirectMemory()).isLessThan(10 << 20);
+      }
+      assertThat(counters.closedCount(CloseReason.STALLED_RESPONSE)).isEqualTo(1);
+    }
+  }
+
+  @Test
+  void failedFutureKeepsItsErrorCode() throws IOException {
+    var failure = new MillraceException(ErrorCode.NO_METADATA_LEADER, "no leader");
+    handle(
+        ApiKind.METADATA,
+        (request, responder) -> responder.respondWhenDone(CompletableFuture.failedFuture(failure)));
+    start(config());
+    try (RawClient client = connect()) {
+      client.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
+      var response = client.read();
+      assertThat(response.code()).isEqualTo(ErrorCode.NO_METADATA_LEADER);
+      assertThat(response.error().getText()).isEqualTo("no leader");
+    }
+    assertThat(counters.errorCount()).isZero();
   }
 }

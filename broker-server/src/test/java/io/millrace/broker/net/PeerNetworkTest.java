@@ -33,7 +33,7 @@ class PeerNetworkTest {
   @Test
   void reopensASilentDataConnection() throws Exception {
     PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
-    // Each of the two connections once, and the one for data once more.
+    // Two initial connections, plus the reopened data connection.
     CountDownLatch opened = new CountDownLatch(3);
     Routes handlers =
         TestRoutes.handshake(OTHER, 1 << 20, credentials, hello -> opened.countDown())

@@ -115,7 +115,7 @@ class PeerTlsTest {
     await().untilAsserted(() -> assertThat(allocator.used()).isZero());
   }
 
-  /** Trusts everybody: the tests are about what the broker accepts. */
+  /** Trusts any server, because these tests check what the broker accepts. */
   private RawClient tlsClient(KeyManager[] keys) throws Exception {
     TrustManager anybody =
         new X509TrustManager() {
@@ -159,11 +159,11 @@ class PeerTlsTest {
         assertThat(answer.correlation()).isEqualTo(i);
         assertThat(answer.payload()).isEqualTo(payload);
       }
-      // File regions cannot be encrypted on their way, so they are copied.
+      // TLS cannot use sendfile, so the slice is copied.
       broker.send(ApiKind.FETCH, 9, FetchRequest.getDefaultInstance());
       assertThat(broker.read().payload()).isEqualTo(new byte[1 << 20]);
     }
-    assertThat(raftThreads).hasSize(5).allMatch(name -> name.startsWith("net-peer-tls"));
+    assertThat(raftThreads).hasSize(5).allMatch(name -> name.startsWith("net-peer-1"));
     assertThat(counters.fileBytesOut()).isZero();
     assertThat(counters.closedCount(CloseReason.TLS)).isZero();
   }
@@ -172,7 +172,7 @@ class PeerTlsTest {
   void requiresTheSecretOverTls() throws Exception {
     try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
       assertThat(broker.peerHello("shop", 2, ClusterSecret.random()).error().getText())
-          .startsWith("who came as broker 2 does not know the secret of this cluster");
+          .startsWith("Broker 2 has the wrong cluster secret");
       assertThat(broker.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
@@ -185,20 +185,19 @@ class PeerTlsTest {
       assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(rejected.error().getText())
           .isEqualTo(
-              "broker 3: the certificate names [broker-2], not broker-3; issue one with that name");
+              "Broker 3: the certificate names [broker-2], not broker-3; issue one with"
+                  + " that name");
       assertThat(broker.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
   }
 
   @Test
-  void aBrokerInPlainTextIsRefusedAndAClientIsServed() throws Exception {
+  void rejectsPlaintextBrokerButServesClient() throws Exception {
     try (RawClient broker = new RawClient(address);
         RawClient client = new RawClient(address)) {
       assertThat(broker.peerHello("shop", 2, SECRET).error().getText())
-          .isEqualTo(
-              "broker 2 came without TLS, which broker 1 asks of brokers; set peer.tls.* there"
-                  + " too");
+          .isEqualTo("Broker 2: TLS is required between brokers. Set peer.tls.* on every broker");
       assertThat(broker.isClosed()).isTrue();
       assertThat(client.hello().header(HelloResponse.parser()).getBrokerId()).isEqualTo(1);
       client.send(ApiKind.FETCH, 9, FetchRequest.getDefaultInstance());
@@ -209,7 +208,7 @@ class PeerTlsTest {
   }
 
   @Test
-  void withoutACertificateOrWithAForeignOneTheHandshakeFails() throws Exception {
+  void rejectsMissingOrUntrustedCertificate() throws Exception {
     for (KeyManager[] keys : List.of(new KeyManager[0], foreign.keyManagers("broker-2"))) {
       // In TLS 1.3, the rejection arrives after the client has finished its handshake.
       assertThatThrownBy(
@@ -233,7 +232,7 @@ class PeerTlsTest {
     try (RawClient stranger = new RawClient(address)) {
       stranger.write(garbage);
       while (!stranger.isClosed()) {
-        // An alert, perhaps.
+        // Discard a possible TLS alert.
       }
     }
     await().until(() -> counters.closedCount(CloseReason.TLS) == 1);

@@ -29,7 +29,7 @@ import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 
-/** A blocking socket that speaks frames, or anything else. */
+/** A blocking client that sends frames or arbitrary bytes. */
 public final class RawClient implements AutoCloseable {
 
   private static final int READ_TIMEOUT_MILLIS = 10_000;
@@ -54,7 +54,7 @@ public final class RawClient implements AutoCloseable {
     this(address, 0);
   }
 
-  /** On a connected socket, for instance one that speaks TLS. */
+  /** Wraps a connected socket, such as a TLS socket. */
   RawClient(Socket connected) throws IOException {
     socket = connected;
     socket.setSoTimeout(READ_TIMEOUT_MILLIS);
@@ -62,7 +62,7 @@ public final class RawClient implements AutoCloseable {
     in = new DataInputStream(socket.getInputStream());
   }
 
-  /** With a small receive buffer the other side soon notices that nobody reads. */
+  /** A small receive buffer makes backpressure reach the broker quickly. */
   RawClient(InetSocketAddress address, int receiveBufferBytes) throws IOException {
     socket = new Socket();
     if (receiveBufferBytes > 0) {
@@ -120,13 +120,13 @@ public final class RawClient implements AutoCloseable {
     return new Answer(kind, correlation, header, payload);
   }
 
-  /** Says HELLO and returns the answer to it. */
+  /** Sends HELLO and returns the response. */
   public Answer hello() throws IOException {
     send(ApiKind.HELLO, 1, HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).build());
     return read();
   }
 
-  /** What a broker says first, with a new nonce. */
+  /** Builds a PEER_HELLO with a fresh nonce. */
   public static PeerHelloRequest peerHelloOf(String clusterId, int brokerId) {
     return PeerHelloRequest.newBuilder()
         .setClusterId(clusterId)
@@ -140,7 +140,7 @@ public final class RawClient implements AutoCloseable {
         .build();
   }
 
-  /** The proof for the answer to a hello. */
+  /** Computes the proof for a challenge. */
   public static PeerProofRequest proofOf(
       PeerHelloRequest hello, PeerHelloResponse answer, ClusterSecret secret) {
     PeerTranscript transcript = new PeerTranscript(hello, answer.getBrokerId(), answer);
@@ -149,10 +149,7 @@ public final class RawClient implements AutoCloseable {
         .build();
   }
 
-  /**
-   * The whole handshake of a broker. Returns the answer to its PEER_HELLO, or the first error,
-   * after checking the other side's proof.
-   */
+  /** Performs the broker handshake. Returns the PEER_HELLO response or the first error. */
   public Answer peerHello(String clusterId, int brokerId, ClusterSecret secret) throws IOException {
     PeerHelloRequest hello = peerHelloOf(clusterId, brokerId);
     send(ApiKind.PEER_HELLO, 1, hello);
@@ -174,7 +171,7 @@ public final class RawClient implements AutoCloseable {
     return challenge;
   }
 
-  /** True when the broker closed the connection, after at most the read timeout. */
+  /** Returns whether the broker closes the connection within the read timeout. */
   public boolean isClosed() throws IOException {
     try {
       return in.read() < 0;

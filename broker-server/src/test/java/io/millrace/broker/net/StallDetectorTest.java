@@ -12,7 +12,7 @@ class StallDetectorTest {
   private final StallDetector progress = new StallDetector();
 
   @Test
-  void singleBytesAreAStandstill() {
+  void singleBytesCountAsStalled() {
     progress.begin(0);
     for (int second = 1; second <= 60; second++) {
       progress.transferred(1, second * SECOND);
@@ -21,7 +21,7 @@ class StallDetectorTest {
   }
 
   @Test
-  void whoKeepsTheLeastSpeedIsNeverBehind() {
+  void minimumRateHasNoLag() {
     progress.begin(0);
     for (int second = 1; second <= 60; second++) {
       progress.transferred(StallDetector.MIN_BYTES_PER_SECOND, second * SECOND);
@@ -30,7 +30,7 @@ class StallDetectorTest {
   }
 
   @Test
-  void muchAtOnceMakesUpForAPauseButNotForTheNext() {
+  void burstClearsLagButEarnsNoCredit() {
     progress.begin(0);
     progress.transferred(100L * StallDetector.MIN_BYTES_PER_SECOND, 20 * SECOND);
     assertThat(progress.lagNanos(20 * SECOND)).isZero();

@@ -24,7 +24,7 @@ class ProducerTableTest {
         PRODUCER, (short) epoch, firstSequence, Sequences.plus(firstSequence, BATCH - 1));
   }
 
-  /** Decides as a sequencer does, with the batch's first sequence as its handle. */
+  /** Checks and records a batch like the sequencer. The handle is its first sequence. */
   private Decision<String> send(BatchId id, boolean resume) {
     Decision<String> decision = table.decide(id, resume, Long.MAX_VALUE);
     if (decision instanceof Decision.Accept<String>) {
@@ -284,7 +284,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
       table.failed(batch(10), handle(batch(10)), true);
-      apply(batch(20), 0); // raft took the later one: must not happen, must not wedge
+      apply(batch(20), 0); // Raft should never accept the later batch, but it must not block.
       assertRefused(send(batch(10)), ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertAccepted(send(batch(30)));
     }
@@ -356,10 +356,10 @@ class ProducerTableTest {
   }
 
   @Test
-  void theImageHoldsTheCommittedPartAndIsTheSameForAnyOrderOfProducers() {
+  void imageIsDeterministicAndOmitsPendingState() {
     apply(batch(0), 5);
     table.applied(new BatchId(3, (short) 2, 40, 44), 10, 6, 5);
-    assertAccepted(send(batch(10))); // in flight: not part of it
+    assertAccepted(send(batch(10))); // In flight, so not in the image.
 
     ProducerTable<String> other = new ProducerTable<>(100);
     other.applied(new BatchId(3, (short) 2, 40, 44), 10, 6, 5);

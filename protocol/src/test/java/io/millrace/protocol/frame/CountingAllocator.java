@@ -6,7 +6,7 @@ import io.netty.buffer.UnpooledByteBufAllocator;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Remembers every buffer, so that a test can see how much was taken and that all came back. */
+/** Tracks all buffers, to check memory use and leaks. */
 final class CountingAllocator extends AbstractByteBufAllocator {
 
   private final List<ByteBuf> buffers = new ArrayList<>();

@@ -21,9 +21,8 @@ class FrameDecoderProperties {
   private static final int LIMIT = 2000;
   private static final int READ_BYTES = 512;
 
-  /** Frames of any sizes, cut anywhere, come out as they went in. */
   @Property(tries = 300)
-  void anyFramesInAnyPieces(
+  void decodesArbitrarilyFragmentedFrames(
       @ForAll @Size(max = 20) List<@IntRange(max = 1500) Integer> payloadBytes,
       @ForAll @IntRange(min = 1, max = 4000) int maxPiece,
       @ForAll long seed) {
@@ -64,7 +63,7 @@ class FrameDecoderProperties {
     assertThat(pieces).allSatisfy(piece -> assertThat(piece.refCnt()).isZero());
   }
 
-  /** Random bytes, alone and behind a believable start: a typed error or frames, bounded memory. */
+  /** Random bytes, with or without a valid prefix, yield frames or a typed error. */
   @Property(tries = 2000)
   void garbageNeverTakesMoreThanTheLimit(
       @ForAll @IntRange(max = 14) int validPrefix,
@@ -82,7 +81,7 @@ class FrameDecoderProperties {
 
   /** A valid stream with a few changed bytes. */
   @Property(tries = 2000)
-  void damagedFramesAreFramesOrATypedError(
+  void corruptStreamYieldsFramesOrTypedError(
       @ForAll @IntRange(min = 1, max = 4) int changes, @ForAll long seed) {
     Random random = new Random(seed);
     ByteBuf stream = Unpooled.buffer();

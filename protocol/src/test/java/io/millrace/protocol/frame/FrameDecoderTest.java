@@ -30,12 +30,12 @@ class FrameDecoderTest {
   private final EmbeddedChannel channel = new EmbeddedChannel(new FrameDecoder(() -> LIMIT));
 
   @Test
-  void frameArrivesWholeWhereverTheBytesAreCut() {
+  void decodesFrameSplitAtAnyByte() {
     byte[] bytes = frameBytes("orders", new byte[] {1, 2, 3});
     for (int cut = 0; cut <= bytes.length; cut++) {
       channel.writeInbound(Unpooled.copiedBuffer(bytes, 0, cut));
       if (cut < bytes.length) {
-        assertThat((Object) channel.readInbound()).as("cut at %d", cut).isNull();
+        assertThat((Object) channel.readInbound()).as("split at %d", cut).isNull();
       }
       channel.writeInbound(Unpooled.copiedBuffer(bytes, cut, bytes.length - cut));
       assertFrame(channel.readInbound(), "orders", new byte[] {1, 2, 3});
@@ -95,7 +95,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void largeFrameTakesItsBufferOnceAndFreesTheReads() {
+  void allocatesLargeFrameOnce() {
     CountingAllocator alloc = new CountingAllocator();
     EmbeddedChannel large = new EmbeddedChannel(new FrameDecoder(() -> 2 << 20));
     large.config().setAllocator(alloc);
@@ -116,7 +116,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void claimedLengthOfAHugeFrameTakesNoMemoryBeforeTheBytesAreThere() {
+  void hugeLengthAloneAllocatesNothing() {
     CountingAllocator alloc = new CountingAllocator();
     EmbeddedChannel large = new EmbeddedChannel(new FrameDecoder(() -> 64 << 20));
     large.config().setAllocator(alloc);
@@ -131,7 +131,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void pendingFrameIsStatedFromItsPrefixToItsEnd() {
+  void reportsPendingFrameSize() {
     FrameDecoder decoder = new FrameDecoder(() -> LIMIT);
     EmbeddedChannel pending = new EmbeddedChannel(decoder);
     byte[] bytes = frameBytes("orders", new byte[100]);
@@ -145,7 +145,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void kindThatIsNotKnownIsAFrameLikeAnyOther() {
+  void decodesUnknownKind() {
     byte[] bytes = frameBytes("orders", new byte[0]);
     bytes[4] = (byte) 0xFF;
     bytes[5] = 0x7F;
@@ -162,12 +162,12 @@ class FrameDecoderTest {
     "4D53, MALFORMED_REQUEST, magic",
     "474554202F20485454502F312E310D0A, MALFORMED_REQUEST, magic",
     "1603010200, MALFORMED_REQUEST, magic",
-    "4D5200, UNSUPPORTED_VERSION, version 0 is not supported; supported: 1",
+    "4D5200, UNSUPPORTED_VERSION, version 0 is not supported. Use version 1",
     "4D5202, UNSUPPORTED_VERSION, version 2 is not supported",
     "4D520102, MALFORMED_REQUEST, flags 0x2",
     "4D520181, MALFORMED_REQUEST, flags 0x81",
   })
-  void garbageIsRefusedAtItsFirstWrongByte(String hex, ErrorCode code, String text) {
+  void rejectsGarbageAtFirstInvalidByte(String hex, ErrorCode code, String text) {
     MalformedFrameException e = refused(ByteBufUtil.decodeHexDump(hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
@@ -177,17 +177,17 @@ class FrameDecoderTest {
 
   @ParameterizedTest
   @CsvSource({
-    "00100001, FRAME_TOO_LARGE, frame of 1048577 bytes is over the limit of 1048576",
-    "7FFFFFFF, FRAME_TOO_LARGE, frame of 2147483647 bytes",
-    "80000000, FRAME_TOO_LARGE, frame of 2147483648 bytes",
-    "FFFFFFFF, FRAME_TOO_LARGE, frame of 4294967295 bytes",
-    "00000000, MALFORMED_REQUEST, frame length 0",
-    "0000000105, MALFORMED_REQUEST, header length 5 is over the 0 bytes left",
-    "0000000180, MALFORMED_REQUEST, no varint",
-    "00000006808080808001, MALFORMED_REQUEST, no varint",
-    "00000006FFFFFFFF7F00, MALFORMED_REQUEST, header length 34359738367 is over",
+    "00100001, FRAME_TOO_LARGE, Frame of 1048577 bytes exceeds the limit of 1048576",
+    "7FFFFFFF, FRAME_TOO_LARGE, Frame of 2147483647 bytes",
+    "80000000, FRAME_TOO_LARGE, Frame of 2147483648 bytes",
+    "FFFFFFFF, FRAME_TOO_LARGE, Frame of 4294967295 bytes",
+    "00000000, MALFORMED_REQUEST, Frame length 0",
+    "0000000105, MALFORMED_REQUEST, Header length 5 exceeds the 0 bytes left",
+    "0000000180, MALFORMED_REQUEST, Invalid header length varint",
+    "00000006808080808001, MALFORMED_REQUEST, Invalid header length varint",
+    "00000006FFFFFFFF7F00, MALFORMED_REQUEST, Header length 34359738367 exceeds",
   })
-  void wrongLengthIsRefusedNamingTheRequest(String hex, ErrorCode code, String text) {
+  void invalidLengthIdentifiesTheRequest(String hex, ErrorCode code, String text) {
     MalformedFrameException e = refused(ByteBufUtil.decodeHexDump("4D52010000030000002A" + hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
@@ -198,7 +198,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void framesBeforeGarbageAreDeliveredAndBytesBehindItDropped() {
+  void deliversFramesBeforeGarbageAndDropsTheRest() {
     ByteBuf in = Unpooled.buffer();
     in.writeBytes(frameBytes("first", new byte[0]));
     in.writeBytes(new byte[] {'G', 'E', 'T'});
@@ -215,7 +215,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void limitIsAskedForEveryFrame() {
+  void rereadsLimitForEveryFrame() {
     AtomicInteger limit = new AtomicInteger(40);
     EmbeddedChannel limited = new EmbeddedChannel(new FrameDecoder(limit::get));
     limited.writeInbound(Unpooled.wrappedBuffer(frameBytes("first", new byte[10])));
@@ -234,7 +234,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void headerThatIsNoMessageLeavesTheConnectionUsable() {
+  void unparsableHeaderLeavesConnectionUsable() {
     byte[] bytes = frameBytes("orders", new byte[0]);
     bytes[15] = (byte) 0xFF;
     channel.writeInbound(Unpooled.wrappedBuffer(bytes));
@@ -253,7 +253,7 @@ class FrameDecoderTest {
   }
 
   @Test
-  void headerThatEndsWithAnEndGroupTagIsRefused() {
+  void rejectsHeaderWithEndGroupTag() {
     byte[] bytes =
         ByteBufUtil.decodeHexDump("4D52" + "0100" + "0008" + "0000002A" + "00000002" + "01" + "0C");
     channel.writeInbound(Unpooled.wrappedBuffer(bytes));

@@ -144,7 +144,7 @@ class FramesTest {
 
   @ParameterizedTest
   @EnumSource(ApiKind.class)
-  void everyKindStandsInTheDocumentation(ApiKind kind) throws IOException {
+  void documentationListsEveryKind(ApiKind kind) throws IOException {
     assertThat(Files.readString(Path.of("..", "docs", "inside", "protocol.md")))
         .contains("| " + kind.code() + " | " + kind + " |");
   }
@@ -162,7 +162,7 @@ class FramesTest {
   }
 
   @Test
-  void compositePayloadIsTakenApartNotCopied() {
+  void flattensCompositePayloadWithoutCopying() {
     ByteBuf first = Unpooled.buffer().writeInt(1);
     ByteBuf second = Unpooled.buffer().writeInt(2);
     ByteBuf payload = Unpooled.wrappedBuffer(first, second);
@@ -205,12 +205,12 @@ class FramesTest {
   }
 
   @Test
-  void frameOver2GiBIsRefused() {
+  void rejectsFrameOver2GiB() {
     assertThatThrownBy(
             () ->
                 Frames.encodePrefix(ALLOC, ApiKind.FETCH, true, 1, HEADER, Integer.MAX_VALUE - 8L))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("2147483639 payload bytes does not fit into 2 GiB");
+        .hasMessageContaining("2147483639 payload bytes exceeds 2 GiB");
   }
 
   @ParameterizedTest

@@ -9,7 +9,7 @@ class TopicsTest {
   private static final List<String> NAMES = List.of("load", "orders", "orders-dlq", "payments");
 
   @Test
-  void theNearestNameIsTheOneOfATypingError() {
+  void suggestsNameForTypo() {
     assertThat(Topics.nearest("order", NAMES)).contains("orders");
     assertThat(Topics.nearest("Orders", NAMES)).contains("orders");
     assertThat(Topics.nearest("orders-dql", NAMES)).contains("orders-dlq");
@@ -17,14 +17,14 @@ class TopicsTest {
   }
 
   @Test
-  void aNameLikeNoOtherHasNone() {
+  void suggestsNothingForUnrelatedName() {
     assertThat(Topics.nearest("clicks", NAMES)).isEmpty();
     assertThat(Topics.nearest("x", NAMES)).isEmpty();
     assertThat(Topics.nearest("orders", List.of())).isEmpty();
   }
 
   @Test
-  void theLineSaysWhereToLook() {
+  void errorIncludesSuggestionAndListCommand() {
     assertThat(Topics.unknown("UNKNOWN_TOPIC: topic 'order' does not exist", "order", NAMES))
         .isEqualTo(
             "UNKNOWN_TOPIC: topic 'order' does not exist; did you mean orders?"

@@ -14,7 +14,6 @@ import io.millrace.tools.where.DeliveryStatus.State;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** What is said of a record, from what is known. */
 class DeliveryStatusTest {
 
   private static final ByteString TOPIC_ID = ByteString.copyFrom(new byte[16]);
@@ -68,7 +67,7 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void whatIsProcessedIsCommittedAndSaidWhereThatStands() {
+  void processedRecordIsCommitted() {
     DeliveryStatus below = of(9, offsets());
     assertThat(below.state()).isEqualTo(State.COMMITTED);
     assertThat(below.detail()).isEqualTo("below the committed offset 10");
@@ -82,7 +81,7 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void aSearchThatEndedEarlyRulesNothingOut() {
+  void reportsIncompleteSearch() {
     DeliveryStatus location =
         DeliveryStatus.of(query(9), offsets().build(), null, List.of(), false);
     assertThat(location.state()).isEqualTo(State.COMMITTED);
@@ -93,7 +92,7 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void inFlightIsWhatWasSentUnderTheClaimInForceAndNoMore() {
+  void recordSentUnderCurrentClaimIsInFlight() {
     DeliveryStatus last = of(19, offsets());
     assertThat(last.state()).isEqualTo(State.IN_FLIGHT);
     assertThat(last.member()).isEqualTo("m1");
@@ -104,32 +103,32 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void aLeaderThatHasSeenNoFetchSaysThatItDoesNotKnow() {
+  void stateIsAmbiguousBeforeFirstFetch() {
     DeliveryStatus location = of(19, offsets().setSentEnd(-1));
     assertThat(location.state()).isEqualTo(State.WAITING_OR_IN_FLIGHT);
     assertThat(location.member()).isEqualTo("m1");
-    assertThat(location.detail()).contains("has had no fetch");
+    assertThat(location.detail()).contains("has not fetched");
   }
 
   @Test
-  void withoutAHolderItWaits() {
+  void recordWithoutOwnerIsWaiting() {
     DeliveryStatus location = of(19, offsets().setHolder("").setSentEnd(-1));
     assertThat(location.state()).isEqualTo(State.WAITING);
     assertThat(location.member()).isNull();
-    assertThat(location.detail()).isEqualTo("nobody holds the partition");
+    assertThat(location.detail()).isEqualTo("no member owns the partition");
   }
 
   @Test
-  void belowTheLogStartItIsRemovedUnlessItWasProcessed() {
+  void deletedUnprocessedRecordIsRemoved() {
     OffsetFetchResult.Builder offsets = offsets().setLogStartOffset(30).setRecordsLost(18);
     DeliveryStatus lost = of(25, offsets);
     assertThat(lost.state()).isEqualTo(State.REMOVED);
-    assertThat(lost.detail()).contains("log start 30", "lost to this group", "18 records");
+    assertThat(lost.detail()).contains("log start offset 30", "the group lost", "18 records");
     assertThat(of(16, offsets).state()).isEqualTo(State.COMMITTED);
   }
 
   @Test
-  void anOpenCopySaysWhereTheRecordIsNow() {
+  void pendingCopyDeterminesState() {
     DeliveryStatus retry = of(7, offsets(), copy(1, false, 5), copy(2, true, 5555));
     assertThat(retry.state()).isEqualTo(State.RETRY_DUE);
     assertThat(retry.dueMillis()).isEqualTo(5555);
@@ -138,17 +137,17 @@ class DeliveryStatusTest {
     DeliveryStatus dead = of(7, offsets(), copy(1, false, 5), copy(0, true, 0));
     assertThat(dead.state()).isEqualTo(State.DEAD_LETTER);
     assertThat(dead.copy().location()).hasToString("orders.billing.dlq/0/3");
-    // A copy whose outcome was unknown may be there twice: what will be handled goes first.
+    // An unknown outcome can leave two copies. The retry takes precedence.
     DeliveryStatus both = of(7, offsets(), copy(0, true, 0), copy(1, true, 8));
     assertThat(both.state()).isEqualTo(State.RETRY_DUE);
-    assertThat(both.detail()).contains("open copies too: orders.billing.dlq/0/3");
+    assertThat(both.detail()).contains("other pending copies: orders.billing.dlq/0/3");
   }
 
   @Test
-  void copiesThatAreDealtWithLeaveItCommitted() {
+  void resolvedCopiesLeaveRecordCommitted() {
     DeliveryStatus handled = of(7, offsets(), copy(1, false, 5));
     assertThat(handled.state()).isEqualTo(State.COMMITTED);
-    assertThat(handled.detail()).contains("orders.billing.retry-1/0/3 is processed too");
+    assertThat(handled.detail()).contains("orders.billing.retry-1/0/3 is also processed");
     DeliveryStatus redriven = of(7, offsets(), copy(0, false, 0), copy(1, false, 5));
     assertThat(redriven.state()).isEqualTo(State.COMMITTED);
     assertThat(redriven.detail())
@@ -156,7 +155,7 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void aRecordOfARetryTopicIsDueWhenItSays() {
+  void retryRecordReportsItsDueTime() {
     var location = new RecordLocation("orders.billing.retry-1", 0, 30);
     DeliveryStatus due =
         DeliveryStatus.of(
@@ -179,7 +178,7 @@ class DeliveryStatusTest {
   }
 
   @Test
-  void whatTheMemberSaysOfTheRecordOrItsKeyIsTold() {
+  void includesMemberNotesForRecordAndKey() {
     GroupMemberInfo holder =
         GroupMemberInfo.newBuilder()
             .setMember("m1")
@@ -193,17 +192,17 @@ class DeliveryStatusTest {
         DeliveryStatus.of(query(18), offsets().build(), holder, List.of(), true);
     assertThat(location.detail())
         .contains(
-            "last heard of 120 ms ago",
+            "last heartbeat 120 ms ago",
             "; handling, for 2.0 s",
-            "behind offset 12 of its key: key paused, for 2.0 s")
+            "blocked by offset 12 with the same key: key paused, for 2.0 s")
         .doesNotContain("offset 13", "elsewhere");
   }
 
   @Test
-  void anAssignedMemberThatHasNotClaimedYetIsNamed() {
+  void namesAssignedMemberBeforeClaim() {
     DeliveryStatus location = DeliveryStatus.unclaimed("billing", "m2");
     assertThat(location.state()).isEqualTo(State.WAITING);
     assertThat(location.member()).isEqualTo("m2");
-    assertThat(location.detail()).contains("neither claimed nor committed");
+    assertThat(location.detail()).contains("not claimed yet");
   }
 }

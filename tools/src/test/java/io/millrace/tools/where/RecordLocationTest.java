@@ -11,7 +11,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class RecordLocationTest {
 
   @Test
-  void aPlaceIsWrittenAsItIsRead() {
+  void parsesAndFormatsLocation() {
     RecordLocation location = RecordLocation.parse("orders.eu-1/7/4711");
     assertThat(location).isEqualTo(new RecordLocation("orders.eu-1", 7, 4711));
     assertThat(location).hasToString("orders.eu-1/7/4711");
@@ -20,7 +20,7 @@ class RecordLocationTest {
   @ParameterizedTest
   @ValueSource(
       strings = {"orders", "orders/1", "orders/1/", "orders/-1/2", "/1/2", "a/b/1/2", "orders/1/x"})
-  void anythingElseIsRefusedWithAnExample(String text) {
+  void rejectsInvalidLocation(String text) {
     assertThatThrownBy(() -> RecordLocation.parse(text))
         .isInstanceOf(UsageException.class)
         .hasMessageContaining("'" + text + "'")
