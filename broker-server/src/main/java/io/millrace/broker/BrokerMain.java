@@ -1,21 +1,23 @@
 package io.millrace.broker;
 
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.datadir.DataDirectoryException;
-import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
-import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs one broker: {@code --config FILE}. Prints one line {@code READY broker=N listen=HOST:PORT}
- * on standard output when it listens. Ends cleanly on SIGTERM; ends with status 1 and one line on
- * standard error when it cannot start or must not go on.
+ * Runs a broker as a process: {@code --config FILE}.
+ *
+ * <p>It prints {@code READY broker=N listen=HOST:PORT} once it is listening, and shuts down cleanly
+ * on SIGTERM. After a failed start or a fatal error, it prints the reason to standard error and
+ * halts with status 1.
  */
 public final class BrokerMain {
 
@@ -24,56 +26,39 @@ public final class BrokerMain {
   private BrokerMain() {}
 
   public static void main(String[] arguments) {
+    // Covers this thread and the Raft thread pools, which do not belong to a particular broker.
+    Thread.setDefaultUncaughtExceptionHandler(new FatalErrorHandler(reason -> halt(reason, 1)));
     if (arguments.length != 2 || !arguments[0].equals("--config")) {
-      fail("usage: --config FILE, a properties file; see docs/reference for its keys", 2);
+      halt("usage: --config FILE (see docs/reference/broker-configuration.md)", 2);
     }
     try {
-      run(Path.of(arguments[1]));
+      run(BrokerConfig.load(Path.of(arguments[1])));
     } catch (ConfigException | DataDirectoryException | IOException | UncheckedIOException e) {
-      fail(e.getMessage(), 1);
-    } catch (RuntimeException | Error e) {
-      LOG.error("the broker cannot start", e);
-      fail("the broker cannot start: " + e + "; its log has the details", 1);
+      halt(e.getMessage(), 1);
     }
   }
 
-  private static void run(Path configFile) throws IOException {
-    Disk disk = new LocalDisk();
-    BrokerConfig config = BrokerConfig.load(configFile);
+  private static void run(BrokerConfig config) throws IOException {
+    LOG.info("Configuration:\n{}", config.describe());
+    Broker broker = Broker.start(config, new LocalDisk(), reason -> halt(reason, 1));
+    CompletableFuture<Void> stopped = new CompletableFuture<>();
+    Runnable shutdown =
+        () -> {
+          broker.close();
+          stopped.complete(null);
+        };
+    Runtime.getRuntime().addShutdownHook(new Thread(shutdown, "shutdown"));
+    String address = broker.address().getHostString() + ":" + broker.address().getPort();
+    System.out.println("READY broker=" + broker.identity().id() + " listen=" + address);
+    stopped.join(); // The broker's own threads are daemons.
+  }
 
-    LOG.info("configuration:\n{}", config.describe());
-    CountDownLatch ended = new CountDownLatch(1);
-    Broker broker = Broker.start(config, disk, BrokerMain::failLater);
-    Thread hook =
-        new Thread(
-            () -> {
-              broker.close();
-              ended.countDown();
-            },
-            "shutdown");
-    Runtime.getRuntime().addShutdownHook(hook);
-    System.out.println(
-        "READY broker="
-            + config.get(BrokerConfig.BROKER_ID)
-            + " listen="
-            + broker.address().getHostString()
-            + ":"
-            + broker.address().getPort());
+  /** Exits without running the shutdown hook, which would checkpoint possibly invalid state. */
+  private static void halt(String reason, int status) {
     try {
-      ended.await();
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+      System.err.println("millrace broker: " + reason);
+    } finally {
+      Runtime.getRuntime().halt(status);
     }
-  }
-
-  /** Ends the process from another thread, since the shutdown hook must be able to run. */
-  private static void failLater(String reason) {
-    Thread ending = new Thread(() -> fail(reason, 1), "fatal");
-    ending.start();
-  }
-
-  private static void fail(String reason, int status) {
-    System.err.println("millrace broker: " + reason);
-    System.exit(status);
   }
 }

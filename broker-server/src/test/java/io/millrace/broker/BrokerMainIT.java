@@ -1,14 +1,24 @@
 package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.net.RawClient;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.ProduceRequest;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufUtil;
+import io.netty.buffer.UnpooledByteBufAllocator;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -58,15 +68,20 @@ class BrokerMainIT {
   }
 
   private Process start(String... arguments) throws IOException {
+    return start(BrokerMain.class, arguments);
+  }
+
+  private Process start(Class<?> main, String... arguments) throws IOException {
     List<String> command =
         new ArrayList<>(
             List.of(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-Xmx256m",
+                "-XX:MaxDirectMemorySize=32m",
                 "-Dcom.google.protobuf.use_unsafe_pre22_gencode=true",
                 "-cp",
                 System.getProperty("java.class.path"),
-                BrokerMain.class.getName()));
+                main.getName()));
     command.addAll(List.of(arguments));
     Process process = new ProcessBuilder(command).redirectError(errors.toFile()).start();
     started.add(process);
@@ -135,5 +150,67 @@ class BrokerMainIT {
     first.destroy();
     assertThat(first.waitFor(30, TimeUnit.SECONDS)).isTrue();
     assertThat(Files.readString(data.resolve("last-run"))).contains("clean=true");
+  }
+
+  @Test
+  void haltsWhenDirectMemoryIsExhausted() throws Exception {
+    Process broker = start("--config", config(0, "max.frame.bytes=128MiB").toString());
+    try (RawClient client = new RawClient(awaitReady(broker))) {
+      client.hello();
+      ByteBuf prefix =
+          Frames.encodePrefix(
+              UnpooledByteBufAllocator.DEFAULT,
+              ApiKind.PRODUCE,
+              false,
+              1,
+              ProduceRequest.getDefaultInstance(),
+              100 << 20);
+      client.write(ByteBufUtil.getBytes(prefix));
+      prefix.release();
+      assertThatIOException()
+          .isThrownBy(
+              () -> {
+                for (int i = 0; i < 100; i++) {
+                  client.write(new byte[1 << 20]);
+                }
+              });
+    }
+    ends(broker, 1, "millrace broker: ");
+    assertThat(errors).content().contains("-XX:MaxDirectMemorySize");
+    assertThat(data.resolve("last-run")).content().contains("clean=false");
+  }
+
+  @Test
+  void haltsOnErrorInAThreadThatTheBrokerDidNotCreate() throws Exception {
+    Process broker = start(FailsOnInput.class, "--config", config(0).toString());
+    awaitReady(broker);
+    broker.getOutputStream().close();
+    ends(broker, 1, "millrace broker: java.lang.NoClassDefFoundError: injected");
+    assertThat(errors).content().contains("Check the classpath");
+  }
+
+  private static InetSocketAddress awaitReady(Process broker) {
+    String ready =
+        broker
+            .inputReader()
+            .lines()
+            .filter(line -> line.startsWith("READY"))
+            .findFirst()
+            .orElseThrow();
+    return HostPort.parse(ready.substring(ready.lastIndexOf('=') + 1)).resolve();
+  }
+
+  /** Runs a broker, plus a thread that fails when standard input is closed. */
+  public static final class FailsOnInput {
+    public static void main(String[] arguments) {
+      new Thread(
+              () -> {
+                if (!new java.util.Scanner(System.in).hasNext()) {
+                  throw new NoClassDefFoundError("injected");
+                }
+              })
+          .start();
+      BrokerMain.main(arguments);
+    }
   }
 }

@@ -152,7 +152,7 @@ final class GroupTestMember implements AutoCloseable {
                     .setTopicId(wire.topicId(topic))
                     .setPartition(partition)
                     .setFenceEpoch(fence)));
-    RawClient.Answer answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
+    RawClient.Response answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
     ErrorCode error = answer == null ? ErrorCode.NOT_LEADER : GroupWire.code(answer.error());
     switch (error) {
       case NONE -> takeOver(answer.header(GroupHeartbeatResponse.parser()));
@@ -272,7 +272,7 @@ final class GroupTestMember implements AutoCloseable {
                     .setLastFetchedTerm(mine.lastTerm)
                     .setClaimEpoch(mine.epoch))
             .build();
-    RawClient.Answer answer = wire.call(leader, ApiKind.FETCH, request);
+    RawClient.Response answer = wire.call(leader, ApiKind.FETCH, request);
     try {
       if (answer == null || answer.error().getCode() != 0) {
         return true;

@@ -49,7 +49,7 @@ final class GroupWire implements AutoCloseable {
   }
 
   /** Null when there was no answer: what became of the request is not known. */
-  RawClient.Answer call(int broker, ApiKind kind, Message request, byte... payload) {
+  RawClient.Response call(int broker, ApiKind kind, Message request, byte... payload) {
     try {
       RawClient client = clients.get(broker);
       if (client == null) {
@@ -83,8 +83,8 @@ final class GroupWire implements AutoCloseable {
     return ErrorCode.of(error.getCode());
   }
 
-  /** Answer of the whole request; its error stands for a missing one too. */
-  private <M extends Message> M parse(RawClient.Answer answer, Parser<M> parser) {
+  /** Response of the whole request; its error stands for a missing one too. */
+  private <M extends Message> M parse(RawClient.Response answer, Parser<M> parser) {
     try {
       return answer == null || answer.error().getCode() != 0 ? null : answer.header(parser);
     } catch (IOException e) {

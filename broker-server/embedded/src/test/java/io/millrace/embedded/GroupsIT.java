@@ -145,15 +145,15 @@ class GroupsIT {
     Random random = new Random(42);
     int transfers = 0;
     int coordinators = 0;
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     long started = System.nanoTime();
     try (Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
       while (transfers < TRANSFERS) {
         for (int i = 0; i < 20; i++) {
-          receipts.add(
+          acks.add(
               producer.sendBlocking(
-                  ProducerRecord.of(TOPIC, null, ("record " + receipts.size()).getBytes()),
+                  ProducerRecord.of(TOPIC, null, ("record " + acks.size()).getBytes()),
                   Duration.ofMillis(WAIT_MILLIS)));
         }
         transfers += moveLeader(random) ? 1 : 0;
@@ -163,13 +163,13 @@ class GroupsIT {
         members.forEach(GroupTestMember::check);
         assertThat(ledger.problems()).isEmpty();
       }
-      for (CompletableFuture<RecordMetadata> receipt : receipts) {
-        receipt.get(60, TimeUnit.SECONDS);
+      for (CompletableFuture<RecordMetadata> ack : acks) {
+        ack.get(60, TimeUnit.SECONDS);
       }
     }
     long[] ends = new long[PARTITIONS];
-    for (CompletableFuture<RecordMetadata> receipt : receipts) {
-      RecordMetadata stored = receipt.join();
+    for (CompletableFuture<RecordMetadata> ack : acks) {
+      RecordMetadata stored = ack.join();
       ends[stored.partition()] = Math.max(ends[stored.partition()], stored.offset() + 1);
     }
     for (int p = 0; p < PARTITIONS; p++) {
@@ -188,7 +188,7 @@ class GroupsIT {
         transfers,
         coordinators,
         (System.nanoTime() - started) / 1_000_000_000,
-        receipts.size(),
+        acks.size(),
         ledger.handled());
     assertThat(gauge("credit_exceeded")).isZero();
   }
@@ -418,12 +418,12 @@ class GroupsIT {
       throws Exception {
     long end = System.nanoTime() + maxMillis * 1_000_000;
     while (System.nanoTime() < end && !until.getAsBoolean()) {
-      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       for (int p = 0; p < PARTITIONS; p++) {
-        receipts.add(producer.send(ProducerRecord.of(TOPIC, p, null, new byte[10])));
+        acks.add(producer.send(ProducerRecord.of(TOPIC, p, null, new byte[10])));
       }
-      for (CompletableFuture<RecordMetadata> receipt : receipts) {
-        receipt.get(30, TimeUnit.SECONDS);
+      for (CompletableFuture<RecordMetadata> ack : acks) {
+        ack.get(30, TimeUnit.SECONDS);
       }
     }
   }
@@ -437,7 +437,7 @@ class GroupsIT {
     int came = 0;
     int killed = 0;
     int most = 0;
-    int refused = 0;
+    int rejected = 0;
     List<GroupTestMember> stale = new ArrayList<>();
     long started = System.nanoTime();
     long[] ends = new long[PARTITIONS];
@@ -466,7 +466,7 @@ class GroupsIT {
             goes.close();
           }
         }
-        refused += refusedTooLate(stale);
+        rejected += refusedTooLate(stale);
         assertThat(ledger.problems()).isEmpty();
       }
     }
@@ -478,8 +478,8 @@ class GroupsIT {
           later[0] += refusedTooLate(stale);
           return stale.isEmpty();
         });
-    refused += later[0];
-    assertThat(refused).as("commits of stale owners").isPositive();
+    rejected += later[0];
+    assertThat(rejected).as("commits of stale owners").isPositive();
     for (int p = 0; p < PARTITIONS; p++) {
       int partition = p;
       cluster.await(
@@ -491,7 +491,7 @@ class GroupsIT {
     assertThat(ledger.problems()).isEmpty();
     System.out.printf(
         "%d members came and %d went, %d of them killed, at most %d at once, in %d s: %d records,"
-            + " handled %d times, %d commits of stale owners refused%n",
+            + " handled %d times, %d commits of stale owners rejected%n",
         came,
         came - members.size(),
         killed,
@@ -499,22 +499,22 @@ class GroupsIT {
         (System.nanoTime() - started) / 1_000_000_000,
         sent,
         ledger.handled(),
-        refused);
+        rejected);
   }
 
   /** Counts the rejected commits of killed members, and drops fully fenced members. */
   private static int refusedTooLate(List<GroupTestMember> stale) {
-    int refused = 0;
+    int rejected = 0;
     for (GroupTestMember member : List.copyOf(stale)) {
       int before = member.fenced();
       boolean over = member.commitsTooLate();
-      refused += member.fenced() - before;
+      rejected += member.fenced() - before;
       if (over) {
         stale.remove(member);
         closed(member);
       }
     }
-    return refused;
+    return rejected;
   }
 
   private static void closed(GroupTestMember member) {
@@ -555,13 +555,13 @@ class GroupsIT {
       Map<String, String> before = filesAtRest();
       Map<String, Long> terms = terms();
       long started = System.nanoTime();
-      Map<String, Integer> answers = pollInVain(50, 200);
+      Map<String, Integer> replies = pollInVain(50, 200);
       long millis = (System.nanoTime() - started) / 1_000_000;
       Map<String, String> after = files();
       still = terms().equals(terms);
-      System.out.printf("10,000 long polls in %d ms: %s%n", millis, answers);
+      System.out.printf("10,000 long polls in %d ms: %s%n", millis, replies);
       if (still) {
-        assertThat(answers).isEqualTo(Map.of("empty", 10_000));
+        assertThat(replies).isEqualTo(Map.of("empty", 10_000));
         assertThat(after).isEqualTo(before);
       }
     }
@@ -614,7 +614,7 @@ class GroupsIT {
   private Map<String, Integer> pollInVain(int connections, int pollsOfEach) throws Exception {
     InetSocketAddress leader = cluster.broker(cluster.leaderOf(TOPIC, 0)).address();
     FetchRequest request = fetchRequest(5, 20, 2);
-    Map<String, Integer> answers = new ConcurrentHashMap<>();
+    Map<String, Integer> replies = new ConcurrentHashMap<>();
     ExecutorService threads = Executors.newFixedThreadPool(connections);
     try {
       List<Future<?>> all = new ArrayList<>();
@@ -631,7 +631,7 @@ class GroupsIT {
                         raw.send(ApiKind.FETCH, poll + i + 2, request);
                       }
                       for (int i = 0; i < AT_ONCE; i++) {
-                        answers.merge(kindOf(raw.read()), 1, Integer::sum);
+                        replies.merge(kindOf(raw.read()), 1, Integer::sum);
                       }
                     }
                   }
@@ -644,14 +644,14 @@ class GroupsIT {
     } finally {
       threads.shutdownNow();
     }
-    return answers;
+    return replies;
   }
 
-  private static String kindOf(RawClient.Answer answer) throws IOException {
-    if (answer.error().getCode() != 0) {
-      return "refused: " + answer.error().getText();
+  private static String kindOf(RawClient.Response reply) throws IOException {
+    if (reply.error().getCode() != 0) {
+      return "rejected: " + reply.error().getText();
     }
-    FetchResult result = answer.header(FetchResponse.parser()).getResults(0);
+    FetchResult result = reply.header(FetchResponse.parser()).getResults(0);
     if (result.hasError()) {
       return result.getError().getText();
     }
@@ -740,9 +740,9 @@ class GroupsIT {
   }
 
   private FetchResult fetch(long epoch, long position) throws Exception {
-    RawClient.Answer answer =
+    RawClient.Response reply =
         wire.call(cluster.leaderOf(TOPIC, 0), ApiKind.FETCH, fetchRequest(epoch, position, 0));
-    return answer.header(FetchResponse.parser()).getResults(0);
+    return reply.header(FetchResponse.parser()).getResults(0);
   }
 
   private FetchRequest fetchRequest(long epoch, long position, int maxWaitMillis) {

@@ -114,7 +114,7 @@ class MetadataLogIT {
       request.addTopics(LONG_NAME + member + "-" + i);
     }
     while (true) {
-      RawClient.Answer answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
+      RawClient.Response answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
       ErrorCode error = answer == null ? ErrorCode.NOT_LEADER : GroupWire.code(answer.error());
       if (error == ErrorCode.NONE) {
         return;

@@ -121,7 +121,8 @@ class PeerAuthenticationIT {
       assertThat(stranger.isClosed()).isTrue();
     }
     try (RawClient stranger = connect(1)) {
-      RawClient.Answer answer = stranger.peerHello(cluster.clusterId(), 2, ClusterSecret.random());
+      RawClient.Response answer =
+          stranger.peerHello(cluster.clusterId(), 2, ClusterSecret.random());
       assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(stranger.isClosed()).isTrue();
     }
@@ -194,7 +195,7 @@ class PeerAuthenticationIT {
 
     // The secret alone is not enough.
     try (RawClient plain = connect(1)) {
-      RawClient.Answer refused = plain.peerHello(cluster.clusterId(), 2, secret());
+      RawClient.Response refused = plain.peerHello(cluster.clusterId(), 2, secret());
       assertThat(refused.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(refused.error().getText()).startsWith("Broker 2: TLS is required");
       assertThat(plain.isClosed()).isTrue();

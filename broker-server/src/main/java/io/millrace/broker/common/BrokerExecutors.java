@@ -7,6 +7,8 @@ import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.SingleThreadIoEventLoop;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.util.HashedWheelTimer;
+import io.netty.util.Timeout;
+import io.netty.util.TimerTask;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import io.netty.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ExecutionException;
@@ -87,13 +89,20 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
   /** Returns a cheap timer for deadlines. A task can run up to one tick late. */
   public HashedWheelTimer newTimer(String name, long tickMillis) {
     return new HashedWheelTimer(
-        threadFactory(name),
-        tickMillis,
-        TimeUnit.MILLISECONDS,
-        WHEEL_SLOTS,
-        true,
-        -1,
-        BrokerExecutors::run);
+        threadFactory(name), tickMillis, TimeUnit.MILLISECONDS, WHEEL_SLOTS) {
+      @Override
+      public Timeout newTimeout(TimerTask task, long delay, TimeUnit unit) {
+        TimerTask guarded =
+            timeout -> {
+              try {
+                task.run(timeout);
+              } catch (Error e) {
+                taskFailed(e);
+              }
+            };
+        return super.newTimeout(guarded, delay, unit);
+      }
+    };
   }
 
   /** Returns NIO event loops. Channel handlers must report errors in {@code exceptionCaught}. */

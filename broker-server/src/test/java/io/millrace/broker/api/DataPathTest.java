@@ -307,11 +307,11 @@ class DataPathTest {
     assertThat(first.getFsync()).isEqualTo(io.millrace.protocol.message.FsyncPolicy.FSYNC_OS);
     assertThat(second.getBaseOffset()).isEqualTo(2);
     client.send(ApiKind.FETCH, 6, fetchFrom(0).build());
-    RawClient.Answer answer = client.read();
-    FetchResponse response = answer.header(FetchResponse.parser());
-    assertThat(response.getResults(0).getSize()).isEqualTo(answer.payload().length);
+    RawClient.Response reply = client.read();
+    FetchResponse response = reply.header(FetchResponse.parser());
+    assertThat(response.getResults(0).getSize()).isEqualTo(reply.payload().length);
     assertThat(response.getResults(0).getReadableEnd()).isEqualTo(3);
-    assertThat(values(answer.payload())).containsExactly("0=a", "1=b", "2=c");
+    assertThat(values(reply.payload())).containsExactly("0=a", "1=b", "2=c");
   }
 
   @Test
@@ -367,9 +367,9 @@ class DataPathTest {
               .addBatches(meta(good).setSize(wrong))
               .build(),
           bytes(good, good));
-      RawClient.Answer answer = client.read();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = client.read();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
+      assertThat(reply.error().getText())
           .isEqualTo(
               "the sizes of 2 batches add up to "
                   + ((long) size + wrong)
@@ -395,9 +395,9 @@ class DataPathTest {
     List<String> texts = new ArrayList<>();
     for (ProduceRequest request : requests) {
       client.send(ApiKind.PRODUCE, 9, request);
-      RawClient.Answer answer = client.read();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
-      texts.add(answer.error().getText());
+      RawClient.Response reply = client.read();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
+      texts.add(reply.error().getText());
     }
     assertThat(texts)
         .containsExactly(
@@ -456,8 +456,8 @@ class DataPathTest {
           ProduceRequest.newBuilder().addBatches(meta(large)).build(),
           bytes(large));
     }
-    RawClient.Answer refused = client.read();
-    ProduceResponse response = refused.header(ProduceResponse.parser());
+    RawClient.Response rejected = client.read();
+    ProduceResponse response = rejected.header(ProduceResponse.parser());
     assertThat(response.getResults(0).getError().getCode()).isEqualTo(ErrorCode.THROTTLED.number());
     assertThat(response.getContext().getThrottleMillis()).isEqualTo(PendingProduce.THROTTLE_MILLIS);
     raft.release();
@@ -480,9 +480,9 @@ class DataPathTest {
           bytes(batch));
     }
     for (int i = 0; i < count; i++) {
-      RawClient.Answer answer = client.read();
-      ProduceResult result = answer.header(ProduceResponse.parser()).getResults(0);
-      assertThat(result.getBaseOffset()).isEqualTo(answer.correlation());
+      RawClient.Response reply = client.read();
+      ProduceResult result = reply.header(ProduceResponse.parser()).getResults(0);
+      assertThat(result.getBaseOffset()).isEqualTo(reply.correlation());
     }
   }
 
@@ -502,9 +502,9 @@ class DataPathTest {
     List<String> read = new ArrayList<>();
     while (read.size() < expected.size()) {
       client.send(ApiKind.FETCH, read.size(), fetchFrom(read.size()).build());
-      RawClient.Answer answer = client.read();
-      assertThat(answer.correlation()).isEqualTo(read.size());
-      read.addAll(values(answer.payload()));
+      RawClient.Response reply = client.read();
+      assertThat(reply.correlation()).isEqualTo(read.size());
+      read.addAll(values(reply.payload()));
     }
     assertThat(read).isEqualTo(expected);
     assertThat(server.counters().fileBytesOut()).isGreaterThan(3_900_000);
@@ -539,9 +539,9 @@ class DataPathTest {
   @Test
   void expiredFetchReturnsEmpty() throws Exception {
     client.send(ApiKind.FETCH, 1, fetchFrom(0).setMaxWaitMillis(50).build());
-    RawClient.Answer answer = client.read();
-    assertThat(answer.payload()).isEmpty();
-    assertThat(answer.error().getCode()).isZero();
+    RawClient.Response reply = client.read();
+    assertThat(reply.payload()).isEmpty();
+    assertThat(reply.error().getCode()).isZero();
   }
 
   @Test

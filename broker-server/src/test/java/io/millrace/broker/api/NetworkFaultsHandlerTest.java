@@ -136,7 +136,7 @@ class NetworkFaultsHandlerTest {
       boolean allowed, NetworkFaultsRequest request, ErrorCode code, String text) {
     assertThatThrownBy(() -> handle(allowed, request))
         .isInstanceOfSatisfying(
-            RequestRejectedException.class, refused -> assertThat(refused.code()).isEqualTo(code))
+            RequestRejectedException.class, rejected -> assertThat(rejected.code()).isEqualTo(code))
         .hasMessageContaining(text);
   }
 }

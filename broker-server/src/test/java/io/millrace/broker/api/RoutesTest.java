@@ -117,7 +117,7 @@ class RoutesTest {
     assertThatThrownBy(() -> handle(kind, request))
         .isInstanceOfSatisfying(
             RequestRejectedException.class,
-            refused -> assertThat(refused.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST))
+            rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST))
         .hasMessage("Request has 3 topics, the limit is 2. Split the request");
   }
 
@@ -197,7 +197,7 @@ class RoutesTest {
               () -> handle(kind, MetadataCommandHeader.getDefaultInstance(), command.toByteArray()))
           .isInstanceOfSatisfying(
               RequestRejectedException.class,
-              refused -> assertThat(refused.code()).isEqualTo(ErrorCode.REJECTED))
+              rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.REJECTED))
           .hasMessage("Broker 2 cannot act on behalf of broker 3");
     }
     assertThat(metadata.submitted).isNull();
@@ -296,8 +296,8 @@ class RoutesTest {
     assertThat(responder.header).isEqualTo(TransferLeaderResponse.getDefaultInstance());
     responder.header = null;
     handle(kind, request);
-    BareResponse refused = (BareResponse) responder.header;
-    assertThat(refused.getContext().getError().getText()).isEqualTo("not in sync");
+    BareResponse rejected = (BareResponse) responder.header;
+    assertThat(rejected.getContext().getError().getText()).isEqualTo("not in sync");
     assertThatThrownBy(
             () ->
                 handle(

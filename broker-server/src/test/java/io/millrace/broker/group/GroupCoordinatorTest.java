@@ -43,20 +43,20 @@ class GroupCoordinatorTest {
 
   /** A request and its response. */
   private static final class Call implements RequestHandle {
-    Message answer;
+    Message reply;
 
     ErrorCode error() {
-      return answer instanceof BareResponse bare
+      return reply instanceof BareResponse bare
           ? ErrorCode.of(bare.getContext().getError().getCode())
           : ErrorCode.NONE;
     }
 
     String text() {
-      return ((BareResponse) answer).getContext().getError().getText();
+      return ((BareResponse) reply).getContext().getError().getText();
     }
 
     GroupHeartbeatResponse assignment() {
-      return (GroupHeartbeatResponse) answer;
+      return (GroupHeartbeatResponse) reply;
     }
 
     List<Integer> assigned() {
@@ -90,10 +90,10 @@ class GroupCoordinatorTest {
 
   private void perform(List<Effect> effects) {
     for (Effect effect : effects) {
-      if (effect instanceof Effect.Respond answer) {
-        Call call = (Call) answer.handle();
-        assertThat(call.answer).as("first answer").isNull();
-        call.answer = answer.response();
+      if (effect instanceof Effect.Respond reply) {
+        Call call = (Call) reply.handle();
+        assertThat(call.reply).as("first reply").isNull();
+        call.reply = reply.response();
       } else {
         proposals.add(effect);
       }
@@ -171,7 +171,7 @@ class GroupCoordinatorTest {
   @Test
   void firstJoinNeedsOneEntry() {
     Call first = send(join("a"));
-    assertThat(first.answer).isNull();
+    assertThat(first.reply).isNull();
     commit();
     assertThat(first.assigned()).containsExactly(0, 1, 2, 3);
     assertThat(first.assignment().getAssignedList())
@@ -184,7 +184,7 @@ class GroupCoordinatorTest {
   void movesPartitionOnlyAfterRelease() {
     Call a = joined("a");
     Call waiting = send(after("a", a));
-    assertThat(waiting.answer).isNull();
+    assertThat(waiting.reply).isNull();
     Call b = joined("b");
     assertThat(b.assigned()).isEmpty();
     assertThat(b.pending()).containsExactly(2, 3);
@@ -196,9 +196,9 @@ class GroupCoordinatorTest {
     GroupHeartbeatRequest.Builder still = after("a", waiting);
     a.assignment().getAssignedList().subList(2, 4).forEach(each -> still.addHeld(held(each)));
     Call aPoll = send(still);
-    assertThat(poll.answer).isNull();
+    assertThat(poll.reply).isNull();
     send(after("a", waiting).addHeld(held(a.assignment().getAssigned(3))));
-    assertThat(aPoll.answer).isNotNull();
+    assertThat(aPoll.reply).isNotNull();
     assertThat(poll.assigned()).containsExactly(2);
     assertThat(poll.pending()).containsExactly(3);
     assertThat(poll.assignment().getAssigned(0).getClaimEpoch()).isEqualTo(102);
@@ -221,7 +221,7 @@ class GroupCoordinatorTest {
     Call a = joined("a");
     Call poll = send(after("a", a).setMaxWaitMillis(60_000));
     pass(1950);
-    assertThat(poll.answer).isNull();
+    assertThat(poll.reply).isNull();
     pass(100);
     assertThat(poll.assignment().getRevision()).isEqualTo(a.assignment().getRevision());
     assertThat(poll.assigned()).hasSize(4);
@@ -250,7 +250,7 @@ class GroupCoordinatorTest {
     Call b = joined("b");
     Call poll = send(after("b", b));
     Call left = send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
-    assertThat(left.answer).isNull();
+    assertThat(left.reply).isNull();
     commit();
     assertThat(left.error()).isEqualTo(ErrorCode.NONE);
     assertThat(poll.assigned()).containsExactly(0, 1, 2, 3);
@@ -266,7 +266,7 @@ class GroupCoordinatorTest {
     Call poll = send(after("b", b));
     send(after("a", a).setReleaseTimeoutMillis(1000));
     pass(900);
-    assertThat(poll.answer).isNull();
+    assertThat(poll.reply).isNull();
     pass(200);
     assertThat(poll.assigned()).containsExactly(2, 3);
   }
@@ -322,7 +322,7 @@ class GroupCoordinatorTest {
     assertThat(next.assigned()).containsExactly(0, 1);
     assertThat(next.assignment().getAssigned(0).getClaimEpoch())
         .isGreaterThan(old.assignment().getAssigned(0).getClaimEpoch());
-    assertThat(poll.answer).isNotNull();
+    assertThat(poll.reply).isNotNull();
     Call oldAgain = send(beat("a1").setInstance("pod-1"));
     assertThat(oldAgain.error()).isEqualTo(ErrorCode.MEMBER_FENCED);
     // Member b's target is unchanged, and is free now that the old instance is fenced.
@@ -459,11 +459,11 @@ class GroupCoordinatorTest {
     Call first = send(after("b", b));
     assertThat(first.assigned()).isEmpty();
     Call poll = send(after("b", first));
-    assertThat(poll.answer).isNull();
+    assertThat(poll.reply).isNull();
     // a still holds all four.
     Call told = send(after("a", a));
     assertThat(told.assigned()).containsExactly(0, 1);
-    assertThat(poll.answer).isNull();
+    assertThat(poll.reply).isNull();
     send(after("a", told));
     assertThat(poll.assigned()).containsExactly(2, 3);
   }
@@ -529,7 +529,7 @@ class GroupCoordinatorTest {
     Call poll = send(after("a", a));
     tickWhenDue();
     assertThat(now).isEqualTo(joinedAt + 2300);
-    assertThat(poll.answer).isNotNull();
+    assertThat(poll.reply).isNotNull();
     assertThat(coordinator.dueMillis()).isEqualTo(joinedAt + 6300);
     now = joinedAt + 6299;
     perform(coordinator.tick(view, now));
@@ -549,7 +549,7 @@ class GroupCoordinatorTest {
     Call poll = send(after("b", b));
     GroupHeartbeatRequest.Builder still = after("a", a).setReleaseTimeoutMillis(1500);
     send(still);
-    while (poll.answer == null && now < begin + 1500) {
+    while (poll.reply == null && now < begin + 1500) {
       tickWhenDue();
     }
     assertThat(now).isEqualTo(begin + 1500);
@@ -612,7 +612,7 @@ class GroupCoordinatorTest {
     assertThat(rejected.text()).contains("billing has 1 members: a");
     Call poll = send(after("a", a));
     Call forced = reset(true);
-    GroupResetResponse done = (GroupResetResponse) forced.answer;
+    GroupResetResponse done = (GroupResetResponse) forced.reply;
     assertThat(done.getFenceEpoch()).isEqualTo(102);
     assertThat(done.getRemovedList()).containsExactly("a");
     assertThat(poll.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
@@ -624,7 +624,7 @@ class GroupCoordinatorTest {
 
   @Test
   void finishedRequestEndsHold() {
-    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
+    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(101);
     assertThat(joined("a").assigned()).hasSize(4);
@@ -632,8 +632,8 @@ class GroupCoordinatorTest {
 
   @Test
   void finishedRequestKeepsLaterHold() {
-    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(101);
-    assertThat(((GroupResetResponse) reset(false).answer).getFenceEpoch()).isEqualTo(102);
+    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(101);
+    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(102);
     finished(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(102);
@@ -661,7 +661,7 @@ class GroupCoordinatorTest {
         coordinator.delete(
             view, GroupDeleteRequest.newBuilder().setGroup(GROUP).build(), call, now));
     commit();
-    assertThat(((GroupDeleteResponse) call.answer).getFenceEpoch()).isEqualTo(103);
+    assertThat(((GroupDeleteResponse) call.reply).getFenceEpoch()).isEqualTo(103);
     assertThat(entries).isEmpty();
     Call unknown = new Call();
     perform(coordinator.describe(view, GROUP, unknown, now));
@@ -679,7 +679,7 @@ class GroupCoordinatorTest {
     now += 700;
     Call call = new Call();
     perform(coordinator.describe(view, GROUP, call, now));
-    GroupDescribeResponse told = (GroupDescribeResponse) call.answer;
+    GroupDescribeResponse told = (GroupDescribeResponse) call.reply;
     assertThat(told.getPhase()).isEqualTo(GroupPhase.PHASE_REBALANCING);
     assertThat(told.getTopicsList()).hasSize(1);
     GroupMemberInfo first = told.getMembers(0);

@@ -89,8 +89,8 @@ final class GroupModel {
 
   void perform(List<Effect> effects) {
     for (Effect effect : effects) {
-      if (effect instanceof Effect.Respond answer) {
-        ((ModelMember.Call) answer.handle()).answered(answer.response());
+      if (effect instanceof Effect.Respond reply) {
+        ((ModelMember.Call) reply.handle()).responded(reply.response());
       } else if (effect instanceof Effect.ProposeUpdate update) {
         proposals.add(new Pending(update.group(), update.command()));
       }
@@ -239,7 +239,7 @@ final class GroupModel {
     if (response instanceof BareResponse bare) {
       return ErrorCode.of(bare.getContext().getError().getCode());
     }
-    GroupHeartbeatResponse answer = (GroupHeartbeatResponse) response;
-    return ErrorCode.of(answer.getContext().getError().getCode());
+    GroupHeartbeatResponse reply = (GroupHeartbeatResponse) response;
+    return ErrorCode.of(reply.getContext().getError().getCode());
   }
 }

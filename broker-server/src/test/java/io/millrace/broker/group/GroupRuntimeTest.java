@@ -112,18 +112,18 @@ class GroupRuntimeTest {
   /** Accepts at most one response. */
   private static AtomicReference<Message> send(
       GroupRuntime to, GroupHeartbeatRequest.Builder request) {
-    AtomicReference<Message> answer = new AtomicReference<>();
+    AtomicReference<Message> reply = new AtomicReference<>();
     to.heartbeat(
         Heartbeat.of(request.build(), "1.2.3.4"),
-        given -> assertThat(answer.getAndSet(given)).as("first answer").isNull());
-    return answer;
+        given -> assertThat(reply.getAndSet(given)).as("first reply").isNull());
+    return reply;
   }
 
   /** Joins a member and returns its parked heartbeat. */
   private AtomicReference<Message> joined(String member) {
-    AtomicReference<Message> answer = send(first, join(member));
+    AtomicReference<Message> reply = send(first, join(member));
     cluster.scheduler.advance(5);
-    long revision = ((GroupHeartbeatResponse) answer.get()).getRevision();
+    long revision = ((GroupHeartbeatResponse) reply.get()).getRevision();
     AtomicReference<Message> poll = send(first, beat(member).setRevision(revision));
     cluster.scheduler.advance(1);
     assertThat(poll.get()).isNull();
@@ -134,8 +134,8 @@ class GroupRuntimeTest {
     return cluster.node(2).group.state().groups().get("billing").members().size();
   }
 
-  private static ErrorCode errorOf(AtomicReference<Message> answer) {
-    return ErrorCode.of(((BareResponse) answer.get()).getContext().getError().getCode());
+  private static ErrorCode errorOf(AtomicReference<Message> reply) {
+    return ErrorCode.of(((BareResponse) reply.get()).getContext().getError().getCode());
   }
 
   @Test
@@ -169,9 +169,9 @@ class GroupRuntimeTest {
     List<AtomicReference<Message>> polls = new ArrayList<>();
     for (int i = 0; i < 100; i++) {
       GroupHeartbeatRequest.Builder request = join("m").setGroup("group-" + i);
-      AtomicReference<Message> answer = send(first, request);
+      AtomicReference<Message> reply = send(first, request);
       cluster.scheduler.advance(5);
-      long revision = ((GroupHeartbeatResponse) answer.get()).getRevision();
+      long revision = ((GroupHeartbeatResponse) reply.get()).getRevision();
       polls.add(
           send(
               first,
@@ -189,16 +189,16 @@ class GroupRuntimeTest {
   @Test
   void retriesFailedProposalOnTimer() {
     cluster.holdCommits = true;
-    AtomicReference<Message> answer = send(first, join("a"));
+    AtomicReference<Message> reply = send(first, join("a"));
     cluster.scheduler.advance(5000);
-    assertThat(answer.get()).isNull();
+    assertThat(reply.get()).isNull();
     assertThat(one.waiting).isZero();
     cluster.failProposals(true);
     cluster.holdCommits = false;
     cluster.scheduler.advance(99);
-    assertThat(answer.get()).isNull();
+    assertThat(reply.get()).isNull();
     cluster.scheduler.advance(5);
-    assertThat(answer.get()).isInstanceOf(GroupHeartbeatResponse.class);
+    assertThat(reply.get()).isInstanceOf(GroupHeartbeatResponse.class);
   }
 
   @Test

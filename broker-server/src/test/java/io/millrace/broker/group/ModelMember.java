@@ -26,7 +26,7 @@ final class ModelMember {
     final long number;
     final int life;
     boolean delivered;
-    Message answer;
+    Message reply;
 
     Call(GroupHeartbeatRequest request, long number) {
       this.request = request;
@@ -34,11 +34,11 @@ final class ModelMember {
       this.life = model.life();
     }
 
-    void answered(Message response) {
-      if (answer != null) {
+    void responded(Message response) {
+      if (reply != null) {
         model.problems.add(id + " got two responses");
       }
-      answer = response;
+      reply = response;
     }
   }
 
@@ -116,7 +116,7 @@ final class ModelMember {
   /** Delivers the oldest response, if there is one. */
   void receive() {
     Call first = calls.peek();
-    if (first == null || first.answer == null) {
+    if (first == null || first.reply == null) {
       return;
     }
     calls.remove();
@@ -135,19 +135,19 @@ final class ModelMember {
 
   /** Drops all in-flight messages in both directions. */
   void disconnect() {
-    calls.removeIf(call -> !call.delivered || call.answer != null || call.life == model.life());
+    calls.removeIf(call -> !call.delivered || call.reply != null || call.life == model.life());
     sendIfNoneIsUnderWay();
   }
 
   private void take(Call call) {
-    ErrorCode error = GroupModel.errorOf(call.answer);
+    ErrorCode error = GroupModel.errorOf(call.reply);
     if (error == ErrorCode.UNKNOWN_MEMBER) {
       held.clear();
       membership.removed();
     } else if (error == ErrorCode.MEMBER_FENCED) {
       die();
     } else if (error == ErrorCode.NONE) {
-      takeOver(membership.onResponse(call.number, (GroupHeartbeatResponse) call.answer));
+      takeOver(membership.onResponse(call.number, (GroupHeartbeatResponse) call.reply));
     }
   }
 

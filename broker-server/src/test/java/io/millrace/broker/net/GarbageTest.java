@@ -98,9 +98,9 @@ class GarbageTest {
     assertThat(channel.isOpen()).isFalse();
     assertThat(counters.closedCount(reason)).isEqualTo(1);
     assertThat(allocator.allocated()).isLessThan(MAX_BYTES);
-    for (ByteBuf answer = channel.readOutbound(); answer != null; ) {
-      answer.release();
-      answer = channel.readOutbound();
+    for (ByteBuf reply = channel.readOutbound(); reply != null; ) {
+      reply.release();
+      reply = channel.readOutbound();
     }
     channel.finishAndReleaseAll();
     assertThat(allocator.used()).isZero();

@@ -240,8 +240,8 @@ class HostileBytesTest {
   private static PeerTranscript hello(RawClient client) throws IOException {
     PeerHelloRequest hello = RawClient.peerHelloOf("shop", 2);
     client.send(ApiKind.PEER_HELLO, 1, hello);
-    RawClient.Answer answer = client.read();
-    return new PeerTranscript(hello, 1, answer.header(PeerHelloResponse.parser()));
+    RawClient.Response reply = client.read();
+    return new PeerTranscript(hello, 1, reply.header(PeerHelloResponse.parser()));
   }
 
   private static void prove(RawClient client, byte[] proof) throws IOException {
@@ -333,8 +333,8 @@ class HostileBytesTest {
     PeerProofRequest proof;
     try (RawClient broker = new RawClient(address)) {
       broker.send(ApiKind.PEER_HELLO, 1, hello);
-      PeerHelloResponse answer = broker.read().header(PeerHelloResponse.parser());
-      proof = RawClient.proofOf(hello, answer, SECRET);
+      PeerHelloResponse reply = broker.read().header(PeerHelloResponse.parser());
+      proof = RawClient.proofOf(hello, reply, SECRET);
       broker.send(ApiKind.PEER_PROOF, 2, proof);
       assertThat(broker.read().error().getCode()).isZero();
     }
@@ -343,9 +343,9 @@ class HostileBytesTest {
       replay.send(ApiKind.PEER_HELLO, 1, hello);
       replay.read();
       replay.send(ApiKind.PEER_PROOF, 2, proof);
-      RawClient.Answer answer = replay.read();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = replay.read();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+      assertThat(reply.error().getText())
           .isEqualTo(
               "Broker 2 has the wrong cluster secret. Use the same cluster.secret.file"
                   + " everywhere");

@@ -160,7 +160,7 @@ class NettyServerTest {
     return client;
   }
 
-  private static void answerEmpty(RequestContext request, Responder responder) {
+  private static void respondEmpty(RequestContext request, Responder responder) {
     responder.respond(MetadataResponse.getDefaultInstance());
   }
 
@@ -200,10 +200,10 @@ class NettyServerTest {
     try (RawClient client = new RawClient(address)) {
       client.send(
           ApiKind.HELLO, 7, HelloRequest.newBuilder().setMinVersion(2).setMaxVersion(3).build());
-      RawClient.Answer answer = client.read();
-      assertThat(answer.correlation()).isEqualTo(7);
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = client.read();
+      assertThat(reply.correlation()).isEqualTo(7);
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION.number());
+      assertThat(reply.error().getText())
           .isEqualTo("Protocol versions 2..3 are not supported. Use version 1");
       assertThat(client.hello().error().getCode()).isZero();
     }
@@ -217,9 +217,9 @@ class NettyServerTest {
           ApiKind.HELLO,
           1,
           HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).setClusterId("bank").build());
-      RawClient.Answer answer = client.read();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.CLUSTER_MISMATCH.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = client.read();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.CLUSTER_MISMATCH.number());
+      assertThat(reply.error().getText())
           .isEqualTo(
               "Expected cluster bank, but the broker belongs to shop. Check the bootstrap"
                   + " addresses");
@@ -235,9 +235,9 @@ class NettyServerTest {
     start(config());
     try (RawClient client = new RawClient(address)) {
       client.send(ApiKind.METADATA, 3, MetadataRequest.getDefaultInstance());
-      RawClient.Answer answer = client.read();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(answer.error().getText()).isEqualTo("METADATA is not allowed before HELLO");
+      RawClient.Response reply = client.read();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+      assertThat(reply.error().getText()).isEqualTo("METADATA is not allowed before HELLO");
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(calls).hasValue(0);
@@ -246,7 +246,7 @@ class NettyServerTest {
 
   @Test
   void randomBytesCloseOnlyTheirConnection() throws IOException {
-    handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(config());
     Random random = new Random(42);
     int garbage = 20;
@@ -297,11 +297,11 @@ class NettyServerTest {
     start(config());
     try (RawClient client = new RawClient(address)) {
       client.write(prefix(ApiKind.PRODUCE.code(), 77, NetworkConfig.HANDSHAKE_FRAME_BYTES + 1));
-      RawClient.Answer answer = client.read();
-      assertThat(answer.kindCode()).isEqualTo(ApiKind.PRODUCE.code());
-      assertThat(answer.correlation()).isEqualTo(77);
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.FRAME_TOO_LARGE.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = client.read();
+      assertThat(reply.kindCode()).isEqualTo(ApiKind.PRODUCE.code());
+      assertThat(reply.correlation()).isEqualTo(77);
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.FRAME_TOO_LARGE.number());
+      assertThat(reply.error().getText())
           .isEqualTo("Frame of 4097 bytes exceeds the limit of 4096 on this connection");
       assertThat(client.isClosed()).isTrue();
     }
@@ -329,18 +329,18 @@ class NettyServerTest {
 
   @Test
   void unknownKindKeepsConnectionOpen() throws IOException {
-    handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(config());
     try (RawClient client = connect()) {
       byte[] frame =
           RawClient.frame(ApiKind.METADATA, 5, MetadataRequest.getDefaultInstance(), new byte[10]);
       frame[FrameFormat.KIND_OFFSET + 1] = 55;
       client.write(frame);
-      RawClient.Answer answer = client.read();
-      assertThat(answer.kindCode()).isEqualTo(55);
-      assertThat(answer.correlation()).isEqualTo(5);
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNKNOWN_API.number());
-      assertThat(answer.error().getText())
+      RawClient.Response reply = client.read();
+      assertThat(reply.kindCode()).isEqualTo(55);
+      assertThat(reply.correlation()).isEqualTo(5);
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.UNKNOWN_API.number());
+      assertThat(reply.error().getText())
           .isEqualTo("Request kind 55 is not supported by this broker");
       client.send(ApiKind.METADATA, 6, MetadataRequest.getDefaultInstance());
       assertThat(client.read().correlation()).isEqualTo(6);
@@ -363,17 +363,17 @@ class NettyServerTest {
         ApiKind.METADATA,
         (request, responder) -> {
           request.header(MetadataRequest.parser());
-          answerEmpty(request, responder);
+          respondEmpty(request, responder);
         });
     start(config());
     try (RawClient client = connect()) {
       ByteBuffer frame = ByteBuffer.allocate(FrameFormat.PREFIX_BYTES + 4);
       frame.put(prefix(ApiKind.METADATA.code(), 8, 4)).put(new byte[] {3, -1, -1, -1});
       client.write(frame.array());
-      RawClient.Answer answer = client.read();
-      assertThat(answer.correlation()).isEqualTo(8);
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
-      assertThat(answer.error().getText()).startsWith("Header of METADATA request (3 bytes)");
+      RawClient.Response reply = client.read();
+      assertThat(reply.correlation()).isEqualTo(8);
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
+      assertThat(reply.error().getText()).startsWith("Header of METADATA request (3 bytes)");
       client.send(ApiKind.METADATA, 9, MetadataRequest.getDefaultInstance());
       assertThat(client.read().correlation()).isEqualTo(9);
     }
@@ -402,9 +402,9 @@ class NettyServerTest {
         RawClient client = connect()) {
       for (RawClient attacker : List.of(fresh, client)) {
         attacker.send(ApiKind.RAFT, 4, RaftHeader.getDefaultInstance(), (byte) 1);
-        RawClient.Answer answer = attacker.read();
-        assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-        assertThat(answer.error().getText())
+        RawClient.Response reply = attacker.read();
+        assertThat(reply.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+        assertThat(reply.error().getText())
             .contains(
                 "RAFT is an inter-broker request, but 127.0.0.1:",
                 "has not authenticated as a broker");
@@ -426,10 +426,10 @@ class NettyServerTest {
     try (RawClient client = connect()) {
       for (int i = 10; i < 15; i++) {
         client.send(ApiKind.METADATA, i, MetadataRequest.getDefaultInstance());
-        RawClient.Answer answer = client.read();
-        assertThat(answer.correlation()).isEqualTo(i);
-        assertThat(answer.error().getCode()).isEqualTo(ErrorCode.SERVER_ERROR.number());
-        assertThat(answer.error().getText())
+        RawClient.Response reply = client.read();
+        assertThat(reply.correlation()).isEqualTo(i);
+        assertThat(reply.error().getCode()).isEqualTo(ErrorCode.SERVER_ERROR.number());
+        assertThat(reply.error().getText())
             .isEqualTo("METADATA failed: java.lang.IllegalStateException: a bug");
       }
     }
@@ -442,7 +442,7 @@ class NettyServerTest {
     handle(
         ApiKind.METADATA,
         (request, responder) -> {
-          answerEmpty(request, responder);
+          respondEmpty(request, responder);
           var payload = Unpooled.buffer(10).writeLong(1);
           try {
             responder.respond(MetadataResponse.getDefaultInstance(), payload);
@@ -547,9 +547,9 @@ class NettyServerTest {
       }
       Set<Integer> responded = new HashSet<>();
       for (int i = 1; i <= count; i++) {
-        RawClient.Answer answer = client.read();
-        assertThat(answer.payload()).hasSize(answer.correlation());
-        responded.add(answer.correlation());
+        RawClient.Response reply = client.read();
+        assertThat(reply.payload()).hasSize(reply.correlation());
+        responded.add(reply.correlation());
       }
       assertThat(responded).hasSize(count);
     }
@@ -567,7 +567,7 @@ class NettyServerTest {
           responder.respond(
               FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(responseBytes));
         });
-    handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(config(10, 64 << 20, 64 << 20, 1 << 20, 1_000));
     try (RawClient slow = new RawClient(address, 16 << 10);
         RawClient other = connect()) {
@@ -583,9 +583,9 @@ class NettyServerTest {
       assertThat(calls.get()).isEqualTo(served).isLessThan(40);
       assertThat(gauge("network.out.bytes")).isLessThan((1 << 20) + 16L * responseBytes);
       for (int i = 0; i < requests; i++) {
-        RawClient.Answer answer = slow.read();
-        assertThat(answer.correlation()).isEqualTo(i);
-        assertThat(answer.payload()).hasSize(responseBytes);
+        RawClient.Response reply = slow.read();
+        assertThat(reply.correlation()).isEqualTo(i);
+        assertThat(reply.payload()).hasSize(responseBytes);
       }
     }
     assertThat(calls).hasValue(requests);
@@ -601,7 +601,7 @@ class NettyServerTest {
           seen.add(request.frame().correlation());
           responder.respond(ProduceResponse.getDefaultInstance());
         });
-    handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(config(10, FRAME_BYTES, 64 << 20, 4 << 20, 100));
     byte[] large =
         RawClient.frame(ApiKind.PRODUCE, 1, ProduceRequest.getDefaultInstance(), new byte[3 << 20]);
@@ -661,9 +661,9 @@ class NettyServerTest {
         RawClient third = new RawClient(address);
         RawClient broker = new RawClient(address)) {
       assertThat(broker.peerHello("shop", 2, SECRET).error().getCode()).isZero();
-      RawClient.Answer answer = third.hello();
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.REJECTED.number());
-      assertThat(answer.error().getText()).contains("max.connections");
+      RawClient.Response reply = third.hello();
+      assertThat(reply.error().getCode()).isEqualTo(ErrorCode.REJECTED.number());
+      assertThat(reply.error().getText()).contains("max.connections");
       assertThat(third.isClosed()).isTrue();
     }
     assertThat(counters.closedCount(CloseReason.TOO_MANY_CONNECTIONS)).isEqualTo(1);
@@ -678,7 +678,7 @@ class NettyServerTest {
         (request, responder) ->
             responder.respond(
                 FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(8 << 20)));
-    handle(ApiKind.METADATA, NettyServerTest::answerEmpty);
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(new NetworkConfig(1, 1, FRAME_BYTES, 10, 64 << 20, 64 << 20, 4 << 20, 100, 200, 300));
     try (RawClient silent = new RawClient(address);
         RawClient half = connect();
@@ -707,7 +707,7 @@ class NettyServerTest {
         (request, responder) -> {
           Channel channel = ((NettyConnection) request.connection()).channel();
           idleSeconds.add(channel.config().getOption(NettyServer.KEEP_IDLE));
-          answerEmpty(request, responder);
+          respondEmpty(request, responder);
         });
     start(config());
     try (RawClient client = connect()) {
@@ -753,7 +753,7 @@ class NettyServerTest {
         ApiKind.METADATA,
         (request, responder) -> {
           threads.add(Thread.currentThread().getName());
-          answerEmpty(request, responder);
+          respondEmpty(request, responder);
         });
     start(config());
     try (RawClient broker = new RawClient(address);
@@ -767,9 +767,9 @@ class NettyServerTest {
         byte[] payload = new byte[i * 5_000];
         new Random(i).nextBytes(payload);
         broker.send(ApiKind.RAFT, i, RaftHeader.getDefaultInstance(), payload);
-        RawClient.Answer answer = broker.read();
-        assertThat(answer.correlation()).isEqualTo(i);
-        assertThat(answer.payload()).isEqualTo(payload);
+        RawClient.Response reply = broker.read();
+        assertThat(reply.correlation()).isEqualTo(i);
+        assertThat(reply.payload()).isEqualTo(payload);
       }
       client.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       client.read();
@@ -920,7 +920,7 @@ class NettyServerTest {
       assertThat(sameId.peerHello("shop", 1, SECRET).error().getText())
           .startsWith("Two brokers have id 1 (incarnations incarnation-1 and ");
       assertThat(sameId.isClosed()).isTrue();
-      RawClient.Answer mismatch = otherIncarnation.peerHello("shop", 9, SECRET);
+      RawClient.Response mismatch = otherIncarnation.peerHello("shop", 9, SECRET);
       assertThat(mismatch.error().getCode()).isEqualTo(ErrorCode.INCARNATION_MISMATCH.number());
       assertThat(mismatch.error().getText()).isEqualTo("broker 9 has another incarnation");
       assertThat(otherIncarnation.isClosed()).isTrue();
@@ -954,9 +954,9 @@ class NettyServerTest {
         client.send(ApiKind.FETCH, size, FetchRequest.getDefaultInstance());
         ByteBuffer expected = ByteBuffer.allocate(3 * size);
         expected.put(content, 100, size).put(content, 1 << 20, size).put(content, 2 << 20, size);
-        RawClient.Answer answer = client.read();
-        assertThat(answer.correlation()).isEqualTo(size);
-        assertThat(answer.payload()).isEqualTo(expected.array());
+        RawClient.Response reply = client.read();
+        assertThat(reply.correlation()).isEqualTo(size);
+        assertThat(reply.payload()).isEqualTo(expected.array());
       }
       await().until(() -> file.openCount() == 0);
       assertThat(counters.fileBytesOut()).isEqualTo(3L * (5_462 + 100_000 + 700_001));
@@ -1148,7 +1148,7 @@ class NettyServerTest {
     try (RawClient client = connect()) {
       client.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       var response = client.read();
-      assertThat(response.code()).isEqualTo(ErrorCode.NO_METADATA_LEADER);
+      assertThat(ErrorCode.of(response.error().getCode())).isEqualTo(ErrorCode.NO_METADATA_LEADER);
       assertThat(response.error().getText()).isEqualTo("no leader");
     }
     assertThat(counters.errorCount()).isZero();

@@ -155,9 +155,9 @@ class PeerTlsTest {
       assertThat(hello.getBrokerId()).isEqualTo(1);
       for (int i = 3; i < 8; i++) {
         broker.send(ApiKind.RAFT, i, RaftHeader.getDefaultInstance(), payload);
-        RawClient.Answer answer = broker.read();
-        assertThat(answer.correlation()).isEqualTo(i);
-        assertThat(answer.payload()).isEqualTo(payload);
+        RawClient.Response reply = broker.read();
+        assertThat(reply.correlation()).isEqualTo(i);
+        assertThat(reply.payload()).isEqualTo(payload);
       }
       // TLS cannot use sendfile, so the slice is copied.
       broker.send(ApiKind.FETCH, 9, FetchRequest.getDefaultInstance());
@@ -181,7 +181,7 @@ class PeerTlsTest {
   @Test
   void theCertificateMustNameTheBroker() throws Exception {
     try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
-      RawClient.Answer rejected = broker.peerHello("shop", 3, SECRET);
+      RawClient.Response rejected = broker.peerHello("shop", 3, SECRET);
       assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(rejected.error().getText())
           .isEqualTo(

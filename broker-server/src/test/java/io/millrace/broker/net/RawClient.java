@@ -39,7 +39,7 @@ public final class RawClient implements AutoCloseable {
   private final DataInputStream in;
 
   /** One received response. */
-  public record Answer(int kindCode, int correlation, byte[] header, byte[] payload) {
+  public record Response(int kindCode, int correlation, byte[] header, byte[] payload) {
 
     public <M extends Message> M header(Parser<M> parser) throws InvalidProtocolBufferException {
       return parser.parseFrom(header);
@@ -101,7 +101,7 @@ public final class RawClient implements AutoCloseable {
     out.flush();
   }
 
-  public Answer read() throws IOException {
+  public Response read() throws IOException {
     byte[] prefix = new byte[FrameFormat.PREFIX_BYTES];
     in.readFully(prefix);
     ByteBuffer fields = ByteBuffer.wrap(prefix);
@@ -117,11 +117,11 @@ public final class RawClient implements AutoCloseable {
     CodedInputStream parser = CodedInputStream.newInstance(body);
     byte[] header = parser.readByteArray();
     byte[] payload = Arrays.copyOfRange(body, parser.getTotalBytesRead(), body.length);
-    return new Answer(kind, correlation, header, payload);
+    return new Response(kind, correlation, header, payload);
   }
 
   /** Sends HELLO and returns the response. */
-  public Answer hello() throws IOException {
+  public Response hello() throws IOException {
     send(ApiKind.HELLO, 1, HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).build());
     return read();
   }
@@ -142,24 +142,25 @@ public final class RawClient implements AutoCloseable {
 
   /** Computes the proof for a challenge. */
   public static PeerProofRequest proofOf(
-      PeerHelloRequest hello, PeerHelloResponse answer, ClusterSecret secret) {
-    PeerTranscript transcript = new PeerTranscript(hello, answer.getBrokerId(), answer);
+      PeerHelloRequest hello, PeerHelloResponse reply, ClusterSecret secret) {
+    PeerTranscript transcript = new PeerTranscript(hello, reply.getBrokerId(), reply);
     return PeerProofRequest.newBuilder()
         .setProof(ByteString.copyFrom(transcript.initiatorProof(secret)))
         .build();
   }
 
   /** Performs the broker handshake. Returns the PEER_HELLO response or the first error. */
-  public Answer peerHello(String clusterId, int brokerId, ClusterSecret secret) throws IOException {
+  public Response peerHello(String clusterId, int brokerId, ClusterSecret secret)
+      throws IOException {
     PeerHelloRequest hello = peerHelloOf(clusterId, brokerId);
     send(ApiKind.PEER_HELLO, 1, hello);
-    Answer challenge = read();
+    Response challenge = read();
     if (challenge.error().getCode() != 0) {
       return challenge;
     }
     PeerHelloResponse response = challenge.header(PeerHelloResponse.parser());
     send(ApiKind.PEER_PROOF, 2, proofOf(hello, response, secret));
-    Answer proof = read();
+    Response proof = read();
     if (proof.error().getCode() != 0) {
       return proof;
     }

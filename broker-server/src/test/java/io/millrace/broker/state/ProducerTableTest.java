@@ -69,7 +69,7 @@ class ProducerTableTest {
   class KnownProducer {
 
     @Test
-    void takesTheNextSequenceWhileEarlierOnesAreInFlight() {
+    void acceptsPipelinedSequences() {
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -78,7 +78,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void answersTheLastFiveWithTheirOffsets() {
+    void deduplicatesTheLastFiveBatches() {
       store(0, 10, 20, 30, 40, 50);
       for (int first = 10; first <= 50; first += BATCH) {
         assertThat(send(batch(first))).isEqualTo(new Decision.Duplicate<String>(first, 1));
@@ -86,7 +86,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void saysUnknownBelowTheWindowAndGoesOn() {
+    void batchBelowWindowHasUnknownOutcome() {
       store(0, 10, 20, 30, 40, 50);
       Decision<String> decision = send(batch(0));
       assertRefused(decision, ErrorCode.SEQUENCE_BELOW_WINDOW);
@@ -95,7 +95,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void saysUnknownBelowWhatIsInFlightAndGoesOn() {
+    void batchBelowInFlightHasUnknownOutcome() {
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
       assertRefused(send(batch(5)), ErrorCode.SEQUENCE_BELOW_WINDOW);
@@ -103,7 +103,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void neverTakesAnotherCutOfStoredSequencesForADuplicate() {
+    void overlappingBatchIsNotADuplicate() {
       store(0, 10);
       assertRefused(
           table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), false, Long.MAX_VALUE),
@@ -141,7 +141,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void resumeSkipsWhatWasGivenUpButNeverGoesBack() {
+    void resumeSkipsOnlyForward() {
       store(0, 10);
       assertRefused(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(batch(50), true));
@@ -163,7 +163,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void theFirstRefusedBatchPinsItsSequence() {
+    void rejectedFirstBatchBlocksLaterOnes() {
       BatchId first = batch(30);
       assertAccepted(table.decide(first, true, Long.MAX_VALUE));
       table.rejected(first); // throttled
@@ -174,7 +174,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void aPinHoldsAgainstSequenceZeroBehindTheWrap() {
+    void blockingSurvivesWraparound() {
       BatchId first = batch(Integer.MAX_VALUE - BATCH + 1);
       table.rejected(first);
       assertRefused(send(batch(0)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -183,14 +183,14 @@ class ProducerTableTest {
     }
 
     @Test
-    void sequenceZeroMayComeBehindARefusedLaterOne() {
+    void acceptsSequenceZeroAfterRejectingLaterOne() {
       assertRefused(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
     }
 
     @Test
-    void isRefusedWhenTooManyAreRemembered() {
+    void isThrottledWhenTableIsFull() {
       ProducerTable<String> small = new ProducerTable<>(1);
       small.applied(new BatchId(1, (short) 0, 0, 0), 0, 1, 0);
       assertRefused(
@@ -201,7 +201,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void pinsOfIdleLanesAreBounded() {
+    void limitsBlockedProducers() {
       for (long producer = 0; producer < 2L * PendingProducers.MAX_IDLE_PRODUCERS; producer++) {
         BatchId id = new BatchId(producer, (short) 0, 5, 5);
         assertRefused(table.decide(id, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
@@ -232,7 +232,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void aFencedBatchDoesNotCloseTheLane() {
+    void fencedBatchDoesNotBlockProducer() {
       store(0);
       assertAccepted(send(batch(0, 1)));
       assertRefused(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
@@ -244,7 +244,7 @@ class ProducerTableTest {
   class Failures {
 
     @Test
-    void aBatchThatWasNotAppendedMustComeAgainFirst() {
+    void failedBatchMustBeRetriedFirst() {
       store(0);
       assertAccepted(send(batch(10)));
       table.failed(batch(10), handle(batch(10)), true);
@@ -254,7 +254,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void nothingNewIsTakenUntilTheOthersInFlightAreDecided() {
+    void drainsInFlightBatchesAfterFailure() {
       store(0);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -279,7 +279,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void aGapInTheLogIsUnknownAndDoesNotCloseTheLaneForGood() {
+    void gapInLogDoesNotBlockProducer() {
       store(0);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -290,7 +290,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void afterAnInterruptionOfTheTermNothingNewIsTakenBeforeWhatWasInFlight() {
+    void drainsAfterAbortedTransfer() {
       store(0);
       assertAccepted(send(batch(10)));
       table.resumed();
@@ -300,7 +300,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void clearingReturnsWhatWasInFlight() {
+    void clearReturnsInFlightHandles() {
       store(0);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -323,7 +323,7 @@ class ProducerTableTest {
   class Expiry {
 
     @Test
-    void forgetsByLogTimeOnly() {
+    void expiresByLogTime() {
       assertAccepted(send(batch(0)));
       apply(batch(0), 1_000);
       table.applied(new BatchId(8, (short) 0, 0, 0), 10, 1, 2_000);
@@ -346,7 +346,7 @@ class ProducerTableTest {
     }
 
     @Test
-    void aLookDoesNotKeepAProducer() {
+    void sequenceCheckDoesNotDelayExpiry() {
       apply(batch(0), 1_000);
       table.applied(new BatchId(8, (short) 0, 0, 0), 10, 1, 1_500);
       send(batch(0));

@@ -168,7 +168,7 @@ class FrameDecoderTest {
     "4D520181, MALFORMED_REQUEST, flags 0x81",
   })
   void rejectsGarbageAtFirstInvalidByte(String hex, ErrorCode code, String text) {
-    MalformedFrameException e = refused(ByteBufUtil.decodeHexDump(hex));
+    MalformedFrameException e = rejected(ByteBufUtil.decodeHexDump(hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
     assertThat(e.boundaryLost()).isTrue();
@@ -188,7 +188,7 @@ class FrameDecoderTest {
     "00000006FFFFFFFF7F00, MALFORMED_REQUEST, Header length 34359738367 exceeds",
   })
   void invalidLengthIdentifiesTheRequest(String hex, ErrorCode code, String text) {
-    MalformedFrameException e = refused(ByteBufUtil.decodeHexDump("4D52010000030000002A" + hex));
+    MalformedFrameException e = rejected(ByteBufUtil.decodeHexDump("4D52010000030000002A" + hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
     assertThat(e.boundaryLost()).isTrue();
@@ -305,7 +305,7 @@ class FrameDecoderTest {
     assertThat(frame.release()).isTrue();
   }
 
-  private MalformedFrameException refused(byte[] bytes) {
+  private MalformedFrameException rejected(byte[] bytes) {
     ByteBuf in = Unpooled.wrappedBuffer(bytes);
     MalformedFrameException e =
         catchThrowableOfType(MalformedFrameException.class, () -> channel.writeInbound(in));
