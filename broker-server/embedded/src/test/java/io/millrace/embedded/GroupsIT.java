@@ -466,7 +466,7 @@ class GroupsIT {
             goes.close();
           }
         }
-        rejected += refusedTooLate(stale);
+        rejected += countFencedCommits(stale);
         assertThat(ledger.problems()).isEmpty();
       }
     }
@@ -475,7 +475,7 @@ class GroupsIT {
         "killed members to be fenced",
         WAIT_MILLIS,
         () -> {
-          later[0] += refusedTooLate(stale);
+          later[0] += countFencedCommits(stale);
           return stale.isEmpty();
         });
     rejected += later[0];
@@ -503,7 +503,7 @@ class GroupsIT {
   }
 
   /** Counts the rejected commits of killed members, and drops fully fenced members. */
-  private static int refusedTooLate(List<GroupTestMember> stale) {
+  private static int countFencedCommits(List<GroupTestMember> stale) {
     int rejected = 0;
     for (GroupTestMember member : List.copyOf(stale)) {
       int before = member.fenced();
@@ -555,7 +555,7 @@ class GroupsIT {
       Map<String, String> before = filesAtRest();
       Map<String, Long> terms = terms();
       long started = System.nanoTime();
-      Map<String, Integer> replies = pollInVain(50, 200);
+      Map<String, Integer> replies = runEmptyPolls(50, 200);
       long millis = (System.nanoTime() - started) / 1_000_000;
       Map<String, String> after = files();
       still = terms().equals(terms);
@@ -611,7 +611,7 @@ class GroupsIT {
   }
 
   /** Returns the number of responses of each kind. */
-  private Map<String, Integer> pollInVain(int connections, int pollsOfEach) throws Exception {
+  private Map<String, Integer> runEmptyPolls(int connections, int pollsOfEach) throws Exception {
     InetSocketAddress leader = cluster.broker(cluster.leaderOf(TOPIC, 0)).address();
     FetchRequest request = fetchRequest(5, 20, 2);
     Map<String, Integer> replies = new ConcurrentHashMap<>();

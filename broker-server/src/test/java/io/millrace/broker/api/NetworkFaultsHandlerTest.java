@@ -86,7 +86,7 @@ class NetworkFaultsHandlerTest {
         new NetworkFaultsRequest[] {
           replace(CUT_TO_2), replace(), NetworkFaultsRequest.getDefaultInstance()
         }) {
-      assertRefused(false, request, ErrorCode.REJECTED, "faults.allowed=true");
+      assertRejected(false, request, ErrorCode.REJECTED, "faults.allowed=true");
     }
     assertThat(faults.active()).isEmpty();
   }
@@ -99,32 +99,32 @@ class NetworkFaultsHandlerTest {
     PeerFaults.Builder lossy = PeerFaults.newBuilder().setBrokerId(3);
     lossy.getFromBuilder().setLossPercent(120);
 
-    assertRefused(
+    assertRejected(
         true,
         replace(SLOW_FROM_3, late.build()),
         ErrorCode.MALFORMED_REQUEST,
         "Broker 3: latency of 10001 ms is not in 0 to 10000 ms");
-    assertRefused(
+    assertRejected(
         true,
         replace(lossy.build()),
         ErrorCode.MALFORMED_REQUEST,
         "Broker 3: loss of 120.0 % is not in 0 to 100 %");
-    assertRefused(
+    assertRejected(
         true,
         replace(SLOW_FROM_3, SLOW_FROM_3),
         ErrorCode.MALFORMED_REQUEST,
         "Broker 3 is listed twice");
-    assertRefused(
+    assertRejected(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(1).build()),
         ErrorCode.REJECTED,
         "Broker 1 is not a peer of broker 1");
-    assertRefused(
+    assertRejected(
         true,
         replace(PeerFaults.newBuilder().setBrokerId(4).build()),
         ErrorCode.REJECTED,
         "Broker 4 is not a peer of broker 1");
-    assertRefused(
+    assertRejected(
         true,
         NetworkFaultsRequest.newBuilder().setActionValue(7).build(),
         ErrorCode.MALFORMED_REQUEST,
@@ -132,7 +132,7 @@ class NetworkFaultsHandlerTest {
     assertThat(faults.active()).containsOnlyKeys(2);
   }
 
-  private void assertRefused(
+  private void assertRejected(
       boolean allowed, NetworkFaultsRequest request, ErrorCode code, String text) {
     assertThatThrownBy(() -> handle(allowed, request))
         .isInstanceOfSatisfying(

@@ -119,8 +119,8 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   }
 
   @Override
-  public void reportCorruption(CorruptLogException damage) {
-    throw new AssertionError(damage);
+  public void reportCorruption(CorruptLogException corruption) {
+    throw new AssertionError(corruption);
   }
 
   @Override

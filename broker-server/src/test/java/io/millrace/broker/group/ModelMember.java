@@ -106,7 +106,7 @@ final class ModelMember {
           model.heartbeat(call.request, call);
         } else {
           calls.remove(call);
-          sendIfNoneIsUnderWay();
+          sendIfIdle();
         }
         return;
       }
@@ -124,10 +124,10 @@ final class ModelMember {
     if (alive && !ofAnother) {
       take(first);
     }
-    sendIfNoneIsUnderWay();
+    sendIfIdle();
   }
 
-  private void sendIfNoneIsUnderWay() {
+  private void sendIfIdle() {
     if (alive && calls.isEmpty()) {
       send();
     }
@@ -136,7 +136,7 @@ final class ModelMember {
   /** Drops all in-flight messages in both directions. */
   void disconnect() {
     calls.removeIf(call -> !call.delivered || call.reply != null || call.life == model.life());
-    sendIfNoneIsUnderWay();
+    sendIfIdle();
   }
 
   private void take(Call call) {
