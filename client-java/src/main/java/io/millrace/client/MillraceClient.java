@@ -147,7 +147,7 @@ public final class MillraceClient implements AutoCloseable {
   /**
    * Creates a producer.
    *
-   * @throws IllegalArgumentException if the library of the configured codec is not available
+   * @throws MillraceException if the library of the configured codec is not available
    */
   public <K, V> Producer<K, V> producer(
       ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {

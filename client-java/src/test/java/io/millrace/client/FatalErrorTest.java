@@ -12,6 +12,8 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.Compression;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
@@ -26,6 +28,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -107,6 +110,26 @@ class FatalErrorTest {
     }
   }
 
+  /** Runs inside a class loader that lacks the codec. */
+  public static final class CreateZstdProducer implements Runnable {
+    @Override
+    public void run() {
+      try (MillraceClient client = MillraceClient.connect("127.0.0.1:1")) {
+        client.producer(ProducerConfig.builder().compression(Compression.ZSTD).build());
+      }
+    }
+  }
+
+  @Test
+  void missingCodecFailsProducerCreation() throws Exception {
+    try (URLClassLoader loader = loaderWithout("com.github.luben")) {
+      Class<?> type = loader.loadClass(CreateZstdProducer.class.getName());
+      Runnable create = (Runnable) type.getConstructor().newInstance();
+      assertThatThrownBy(create::run)
+          .hasMessageContainingAll("UNSUPPORTED_COMPRESSION", "zstd-jni");
+    }
+  }
+
   private static URLClassLoader loaderWithout(String missing) throws IOException {
     List<URL> urls = new ArrayList<>();
     for (String entry : System.getProperty("java.class.path").split(File.pathSeparator)) {
@@ -115,7 +138,7 @@ class FatalErrorTest {
     return new URLClassLoader(urls.toArray(URL[]::new), ClassLoader.getPlatformClassLoader()) {
       @Override
       protected Class<?> findClass(String name) throws ClassNotFoundException {
-        if (name.equals(missing)) {
+        if (name.startsWith(missing)) {
           throw new ClassNotFoundException(name);
         }
         return super.findClass(name);

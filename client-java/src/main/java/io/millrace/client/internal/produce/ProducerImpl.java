@@ -8,11 +8,9 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.client.serialization.Serde;
-import io.millrace.common.Compression;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.batch.Codecs;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -29,8 +27,6 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
 
   /** How long close waits for the sender thread to exit. */
   private static final long STOP_MILLIS = 10_000;
-
-  private static final int CODEC_PROBE_BYTES = 1024;
 
   private final ClientContext context;
   private final ProducerConfig config;
@@ -53,29 +49,13 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     this.config = Checks.notNull("config", config);
     this.keySerde = Checks.notNull("keySerde", keySerde);
     this.valueSerde = Checks.notNull("valueSerde", valueSerde);
-    checkCodec(config.compression());
+    Codecs.requireAvailable(config.compression());
     this.onClose = onClose;
     this.budget = new MemoryBudget(config.bufferBytes());
     Map<String, TopicRoute> routes = new ConcurrentHashMap<>();
     this.sender = new Sender(context, config, budget, routes, name);
 
     sender.start();
-  }
-
-  /** Native libraries of codecs may be missing on a platform: better said now. */
-  private static void checkCodec(Compression compression) {
-    try {
-      BatchWriter probe = new BatchWriter(compression, CODEC_PROBE_BYTES);
-      probe.tryAppend(0, null, new byte[CODEC_PROBE_BYTES / 2], List.of());
-      probe.build(0, (short) 0, 0);
-    } catch (RuntimeException | LinkageError e) {
-      throw new IllegalArgumentException(
-          "compression "
-              + compression
-              + " cannot be used here: "
-              + e
-              + "; choose another, for example gzip, which needs no native library");
-    }
   }
 
   @Override

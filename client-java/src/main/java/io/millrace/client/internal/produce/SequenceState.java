@@ -30,8 +30,8 @@ import java.util.List;
  * </ul>
  *
  * <p>Bumping the producer epoch instead (KIP-360) would renumber the later batches, whose earlier
- * attempts could then be stored as duplicates. Resuming requires that the broker remembers a
- * producer for longer than the delivery timeout.
+ * attempts could then be stored as duplicates. A retry also reports its age, so that a broker that
+ * has since expired the producer rejects it instead of storing it twice.
  *
  * <p><b>Fencing.</b> If the broker fences the producer id, batches already sent under it fail. The
  * others continue under a new id from sequence 0.
