@@ -4,6 +4,9 @@ import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
@@ -11,11 +14,16 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Arrays;
+import java.util.Deque;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Free credit is used, whatever else is in hand or kept back. */
 class ConsumerCreditTest extends ConsumerFixture {
@@ -38,13 +46,62 @@ class ConsumerCreditTest extends ConsumerFixture {
     CyclicBarrier all = new CyclicBarrier(records);
     return record -> {
       all.await();
-      Thread.sleep(5);
+
       see(record);
     };
   }
 
   private void produceOneBatch(int partition, int from, int count) {
     produceBatches("t", partition, from, count, count);
+  }
+
+  @Test
+  void stuckPartitionDoesNotStarveLaterRecordsOfAnother() {
+    CountDownLatch stuck = new CountDownLatch(1);
+    produceBatches("t", 0, 0, 5_000, 500);
+    Subscription consumer =
+        client.subscribe(
+            config("t").workers(2).ordering(Ordering.PARTITION).build(),
+            record -> {
+              if (record.partition() == 0) {
+                stuck.await();
+              }
+              see(record);
+            });
+    await().until(() -> consumer.stats().maxUnacknowledged() >= 875);
+    produceBatches("t", 1, 5_000, 2_000, 500);
+    await().until(() -> seen.size() == 2_000);
+    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(1_000);
+    stuck.countDown();
+  }
+
+  /** The test acknowledges one record at a time, so only the fetcher decides which comes next. */
+  @ParameterizedTest
+  @CsvSource({"1, 0", "4, 0", "4, 1", "12, 1", "100, 0"})
+  void backloggedPartitionsShareCreditEqually(int prefetch, int perPartition) {
+    cluster.createTopic("twelve", 12);
+    for (int p = 0; p < 12; p++) {
+      produceBatches("twelve", p, 0, 1_000, 1_000);
+    }
+    Prefetch limits = Prefetch.of(prefetch).withPerPartition(perPartition);
+    var consumer =
+        client.consumer(
+            config("twelve")
+                .ackMode(AckMode.MANUAL)
+                .ordering(Ordering.NONE)
+                .prefetch(limits)
+                .build());
+    await().until(() -> consumer.health().split("records buffered", -1).length == 13);
+
+    Deque<ConsumerRecord<byte[], byte[]>> delivered = new ArrayDeque<>();
+    int[] counts = new int[12];
+    for (int i = 0; i < 600; i++) {
+      delivered.addAll(consumer.poll(Duration.ZERO));
+      assertThat(delivered).hasSize(prefetch);
+      counts[delivered.getFirst().partition()]++;
+      consumer.ack(delivered.removeFirst());
+    }
+    assertThat(Arrays.stream(counts)).allSatisfy(count -> assertThat(count).isBetween(25, 75));
   }
 
   /**

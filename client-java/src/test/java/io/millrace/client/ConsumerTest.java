@@ -23,6 +23,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.CommitRequest;
+import io.millrace.protocol.message.FetchRequest;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -310,7 +311,9 @@ class ConsumerTest extends ConsumerFixture {
     // A partition at its limit must not be fetched in a loop.
     int fetches = cluster.seen(ApiKind.FETCH).size();
     await().during(Duration.ofMillis(400)).until(() -> true);
-    assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(20);
+    assertThat(cluster.seen(ApiKind.FETCH).stream().skip(fetches))
+        .flatMap(fetch -> ((FetchRequest) fetch.request()).getPartitionsList())
+        .noneMatch(partition -> partition.getPartition() == 0);
     first.countDown();
     await().until(() -> seen.size() == 100);
     assertThat(peak.get()).isLessThanOrEqualTo(3);

@@ -10,8 +10,8 @@ import io.millrace.protocol.message.OffsetKind;
 import java.util.concurrent.Executor;
 
 /**
- * Offsets by name or time. A search by time reads files, so such a request is answered by a reader
- * thread; all others on the event loop.
+ * Serves LIST_OFFSETS. A lookup by timestamp reads files, so it runs on a reader thread. Other
+ * lookups run on the event loop.
  */
 public final class ListOffsetsHandler implements RequestHandler {
 
@@ -33,39 +33,39 @@ public final class ListOffsetsHandler implements RequestHandler {
         header.getPartitionsList().stream()
             .anyMatch(partition -> partition.getKind() == OffsetKind.OFFSET_TIMESTAMP);
     if (!readsFiles) {
-      responder.respond(answer(header));
+      responder.respond(lookUp(header));
       return;
     }
-    responder.execute(readers, () -> responder.respond(answer(header)));
+    responder.execute(readers, () -> responder.respond(lookUp(header)));
   }
 
-  private ListOffsetsResponse answer(ListOffsetsRequest header) {
+  private ListOffsetsResponse lookUp(ListOffsetsRequest header) {
     ListOffsetsResponse.Builder response = ListOffsetsResponse.newBuilder();
-    for (ListOffsetsPartition wanted : header.getPartitionsList()) {
-      response.addResults(answer(wanted));
+    for (ListOffsetsPartition query : header.getPartitionsList()) {
+      response.addResults(lookUp(query));
     }
     return response.build();
   }
 
-  private ListOffsetsResult answer(ListOffsetsPartition wanted) {
+  private ListOffsetsResult lookUp(ListOffsetsPartition query) {
     Partition partition =
-        PartitionMessages.find(partitions, wanted.getTopicId(), wanted.getPartition());
+        PartitionMessages.find(partitions, query.getTopicId(), query.getPartition());
     ListOffsetsResult.Builder result =
         ListOffsetsResult.newBuilder().setOffset(-1).setTimestamp(-1);
-    result.setTopicId(wanted.getTopicId()).setPartition(wanted.getPartition());
+    result.setTopicId(query.getTopicId()).setPartition(query.getPartition());
     if (partition == null) {
       return result
           .setError(
-              PartitionMessages.notFound(partitions, wanted.getTopicId(), wanted.getPartition()))
+              PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()))
           .build();
     }
     Partition.OffsetResult found =
-        switch (wanted.getKind()) {
+        switch (query.getKind()) {
           case OFFSET_EARLIEST -> partition.earliestOffset();
           case OFFSET_LATEST -> partition.latestOffset();
-          case OFFSET_TIMESTAMP -> partition.offsetForTimestamp(wanted.getTimestamp());
+          case OFFSET_TIMESTAMP -> partition.offsetForTimestamp(query.getTimestamp());
           case UNRECOGNIZED ->
-              throw RequestLimits.malformed("unknown offset kind " + wanted.getKindValue());
+              throw RequestLimits.malformed("unknown offset kind " + query.getKindValue());
         };
     if (found.error() != null) {
       result.setError(PartitionMessages.toInfo(found.error()));

@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -12,35 +11,33 @@ import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
+import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
+import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.RetryInfo;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
-import java.util.concurrent.TimeUnit;
+import java.util.List;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.condition.OS;
 
 /**
- * Hands the batches of a request to their partitions, in order, and answers when all have a result
- * or the deadline is there.
+ * Passes the batches of a PRODUCE request to {@link Partition#append}, and responds when all have a
+ * result or the deadline passes.
  *
- * <p>Each batch is copied once, out of the receive buffer onto the heap: it lives there until it is
- * applied, while the receive buffer is needed for the next request. Whether a batch is good, its
- * checksum beside the partition included, is checked by the partition.
- *
- * <p>Errors: sizes that do not add up to the payload refuse the whole request before anything is
- * appended; everything else is an error of one batch.
+ * <p>Each batch is copied to the heap, because it must outlive the receive buffer. If the sizes do
+ * not match the payload, the whole request is rejected. All other errors affect a single batch.
  */
 public final class ProduceHandler implements RequestHandler {
+
+  /** How long a throttled producer should wait before it retries. */
+  static final int THROTTLE_MILLIS = 50;
 
   private final PartitionLookup partitions;
   private final Timer timer;
   private final RequestLimits limits;
 
-  /**
-   * @param timer of the deadlines
-   */
   public ProduceHandler(PartitionLookup partitions, Timer timer, RequestLimits limits) {
     this.partitions = partitions;
     this.timer = timer;
@@ -52,18 +49,20 @@ public final class ProduceHandler implements RequestHandler {
     ProduceRequest header = request.header(ProduceRequest.parser());
     ByteBuf payload = request.payload();
     check(header, payload.readableBytes());
-    long waitMillis = Deadlines.millisFor(header.getContext());
-    PendingProduce pending = new PendingProduce(header.getBatchesCount(), waitMillis, responder);
-    pending.start(timer.newTimeout(expired -> pending.expire(), waitMillis, TimeUnit.MILLISECONDS));
+    PartitionWrites<ProduceResult> writes =
+        new PartitionWrites<>(partitions, timer, header.getContext());
     int position = payload.readerIndex();
-    for (int i = 0; i < header.getBatchesCount(); i++) {
-      ProduceBatch batch = header.getBatches(i);
+    for (ProduceBatch batch : header.getBatchesList()) {
       byte[] bytes = new byte[batch.getSize()];
       payload.getBytes(position, bytes);
       position += bytes.length;
-      int index = i;
-      produce(batch, ByteBuffer.wrap(bytes), result -> pending.done(index, result));
+      writes.start(
+          batch.getTopicId(),
+          batch.getPartition(),
+          (partition, done) -> append(partition, batch, ByteBuffer.wrap(bytes), done),
+          ProduceHandler::error);
     }
+    writes.respond(responder, ProduceHandler::toResponse);
   }
 
   private void check(ProduceRequest header, int payloadBytes) {
@@ -71,7 +70,6 @@ public final class ProduceHandler implements RequestHandler {
       throw RequestLimits.malformed("a produce request without a batch");
     }
     limits.checkPartitions(header.getBatchesCount());
-    RequestLimits.notNegative("deadline_millis", header.getContext().getDeadlineMillis());
     long sum = 0;
     for (ProduceBatch batch : header.getBatchesList()) {
       RequestLimits.notNegative("size of a batch", batch.getSize());
@@ -88,20 +86,23 @@ public final class ProduceHandler implements RequestHandler {
     }
   }
 
-  private void produce(ProduceBatch batch, ByteBuffer bytes, Consumer<ProduceResult> done) {
-    Partition partition =
-        PartitionMessages.find(partitions, batch.getTopicId(), batch.getPartition());
-    if (partition == null) {
-      done.accept(
-          error(PartitionMessages.notFound(partitions, batch.getTopicId(), batch.getPartition())));
-    } else if (bytes.remaining() >= BatchHeader.SIZE
-        && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
+  private static void append(
+      Partition partition, ProduceBatch batch, ByteBuffer bytes, Consumer<ProduceResult> done) {
+    if (bytes.remaining() >= BatchHeader.SIZE && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
       // The request repeats the CRC to tie each batch to its partition.
       String message = partition.id() + ": the request and its batch have different checksums";
       done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
     } else {
       partition.append(bytes, toOptions(batch), result -> done.accept(toResult(partition, result)));
     }
+  }
+
+  private static ProduceResponse toResponse(List<ProduceResult> results) {
+    ProduceResponse.Builder response = ProduceResponse.newBuilder().addAllResults(results);
+    if (results.stream().anyMatch(r -> r.getError().getCode() == ErrorCode.THROTTLED.number())) {
+      response.setContext(ResponseContext.newBuilder().setThrottleMillis(THROTTLE_MILLIS));
+    }
+    return response.build();
   }
 
   private static ProduceResult toResult(Partition partition, AppendResult result) {

@@ -13,27 +13,22 @@ import java.util.List;
 import java.util.function.Consumer;
 
 /**
- * Brings what groups want into the log: what arrives while an entry is on its way, or shortly after
- * one, shares the next. So there is at most one such entry per partition in a few milliseconds,
- * however many groups and members commit.
+ * Batches consumer-group commands into log entries. Commands that arrive while an entry is in
+ * flight, or just after it, share the next entry. That bounds the entry rate for any number of
+ * consumers.
  *
- * <p>Owns: the commands that wait. At most one entry is in flight, so commands take effect in the
- * order in which they came.
- *
- * <p>Threads: any. The lock is held for a few field accesses, never while proposing or answering.
- *
- * <p>Errors: what was not proposed is refused for certain; an entry in flight ends as the sequencer
- * says. Every command can be sent again.
+ * <p>At most one entry is in flight, so commands take effect in arrival order. Thread-safe. The
+ * lock is not held while proposing or running callbacks.
  */
 final class GroupCommandBatcher {
 
-  /** Two entries are at least so far apart. */
+  /** The minimum time between two entries. */
   static final long INTERVAL_MILLIS = 5;
 
-  /** Commands that may wait; more are THROTTLED. */
+  /** The queue limit. Further commands are rejected with {@code THROTTLED}. */
   static final int MAX_WAITING = 10_000;
 
-  /** Commands in one entry, and their bytes once the first is in. */
+  /** The limits of one entry. Its first command may exceed the byte limit. */
   static final int MAX_COMMANDS = 500;
 
   static final int MAX_BYTES = 256 * 1024;
@@ -46,7 +41,7 @@ final class GroupCommandBatcher {
 
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
 
-  /** An entry is in flight, or a task will send one. */
+  /** True while an entry is in flight or scheduled. */
   private boolean busy;
 
   private long lastSentMillis = Long.MIN_VALUE / 2;
@@ -57,9 +52,7 @@ final class GroupCommandBatcher {
     this.environment = environment;
   }
 
-  /**
-   * @param done gets the reply exactly once, on any thread, perhaps before this returns
-   */
+  /** Queues a command. {@code done} runs exactly once, possibly before this method returns. */
   void submit(GroupCommand command, Consumer<GroupReply> done) {
     long delay;
     synchronized (waiting) {
@@ -84,7 +77,7 @@ final class GroupCommandBatcher {
     }
   }
 
-  /** Under the lock. A clock that was set back does not stop anybody. */
+  /** Returns the time until the next entry, or 0 if the clock went back. Requires the lock. */
   private long delayMillis() {
     long since = environment.clock().millis() - lastSentMillis;
     return since < 0 || since >= INTERVAL_MILLIS ? 0 : INTERVAL_MILLIS - since;
@@ -144,11 +137,11 @@ final class GroupCommandBatcher {
       }
       delay = delayMillis();
     }
-    // Never at once: this can be the FSM thread, which must not wait for the order of proposals.
+    // Always defer: this may be the apply thread, which must not take the order lock.
     environment.scheduler().schedule(Math.max(1, delay), this::send);
   }
 
-  /** The partition stops: refuses what waits. */
+  /** Rejects the queued commands. */
   void stop() {
     List<Waiting> abandoned;
     synchronized (waiting) {

@@ -7,21 +7,23 @@ import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
 
 /**
- * When a leader puts log time, and with it the expiry of producers, in front of a batch. Log time
- * never decreases: while the leader's clock is behind it, no TIME entry is due.
+ * Decides when the leader appends TIME and PRODUCER_EXPIRE entries.
  *
- * <p>Threads: guarded by the sequencer's state lock.
+ * <p>TIME entries define <em>log time</em>, a clock that is identical on all replicas. It never
+ * decreases: no entry is due while the leader's clock is earlier than the log time.
+ *
+ * <p>Guarded by the sequencer's state lock.
  */
 final class LogClock {
 
-  /** Log time is that exact: a TIME entry precedes the first batch after so long. */
+  /** The resolution of log time. The first batch after this interval gets a TIME entry. */
   static final long INTERVAL_MILLIS = 1000;
 
   private long applied;
   private long proposed;
   private boolean expiryProposed;
 
-  /** Log time of the last applied entry. */
+  /** Returns the log time of the last applied entry. */
   long applied() {
     return applied;
   }
@@ -61,7 +63,7 @@ final class LogClock {
     expiryProposed = false;
   }
 
-  /** What was proposed may never be applied: only applied log time counts again. */
+  /** Discards the proposed values, because their entries may never be applied. */
   void forgetProposed() {
     proposed = 0;
     expiryProposed = false;

@@ -4,15 +4,10 @@ import io.millrace.broker.log.LogPrefix.SegmentStats;
 import java.util.List;
 
 /**
- * When the records of a partition were appended, by log time: for the age of what a group has not
- * processed. Exact to the interval of TIME entries for what was appended while this replica ran;
- * older offsets become coarser, and those from before its start are as exact as segments are. What
- * is not known exactly is rather too late: it is at least that old.
+ * Maps offsets to approximate append times, for reporting consumer lag in milliseconds.
  *
- * <p>Owns: a bounded number of samples; when they are full, every second one of the older half
- * goes.
- *
- * <p>Threads: any.
+ * <p>It keeps a bounded number of samples from TIME entries and thins out the older half when full.
+ * Offsets before the first sample are estimated from segment times. Thread-safe.
  */
 final class LogTimeline {
 
@@ -24,13 +19,13 @@ final class LogTimeline {
   private final long[] times = new long[CAPACITY];
   private int size;
 
-  /** Records from {@code offset} on have at least this log time. */
+  /** Adds a sample: the records from {@code offset} on were appended at or after this time. */
   synchronized void add(long offset, long logTime) {
     if (logTime == 0 || (size > 0 && times[size - 1] >= logTime)) {
       return;
     }
     if (size > 0 && offsets[size - 1] == offset) {
-      // Nothing was appended in between.
+      // No record was appended since the last sample.
       times[size - 1] = logTime;
       return;
     }
@@ -55,10 +50,9 @@ final class LogTimeline {
   }
 
   /**
-   * About when a record was appended.
+   * Returns the approximate log time of a record, or {@link #UNKNOWN}.
    *
-   * @param segments of the log, the oldest first: for what this does not reach back to
-   * @return {@link #UNKNOWN} when nothing tells it
+   * @param segments the log's segments, oldest first
    */
   long timeOf(long offset, List<SegmentStats> segments) {
     long time = sampled(offset);
@@ -68,7 +62,7 @@ final class LogTimeline {
     return time == UNKNOWN ? oldest() : time;
   }
 
-  /** Everything in front of the samples was there by then. */
+  /** Returns an upper bound for the time of records before the first sample. */
   private synchronized long oldest() {
     return size == 0 ? UNKNOWN : times[0];
   }
@@ -82,7 +76,7 @@ final class LogTimeline {
     return UNKNOWN;
   }
 
-  /** The end of the segment before is not later; without one, the end of the record's own is. */
+  /** Uses the end time of the previous segment, or else of the record's own segment. */
   private static long bySegment(long offset, List<SegmentStats> segments) {
     long before = UNKNOWN;
     for (SegmentStats segment : segments) {

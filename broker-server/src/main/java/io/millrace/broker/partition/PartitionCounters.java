@@ -8,41 +8,37 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.atomic.LongAdder;
 
-/**
- * What the partitions of a broker count. Every name exists from the start, with value 0.
- *
- * <p>Threads: any.
- */
+/** Counters shared by all partitions of a broker. Thread-safe. */
 public final class PartitionCounters {
 
-  /** Names are read by people and scripts: never renamed. */
+  /** The names appear in lower case in the broker's status, so scripts may depend on them. */
   public enum Counter {
     BATCHES_PROPOSED,
     BATCHES_ACKNOWLEDGED,
     RECORDS_ACKNOWLEDGED,
     BYTES_ACKNOWLEDGED,
-    /** Retries answered with the offset of the first attempt. */
+    /** Retries acknowledged with the offset of the original batch. */
     DUPLICATES_ACKNOWLEDGED,
-    /** Retries of a batch in flight, answered with its outcome. */
+    /** Retries that waited for the result of a batch in flight. */
     DUPLICATES_PARKED,
     OUTCOMES_UNKNOWN,
     TIME_ENTRIES_PROPOSED,
     PRODUCERS_EXPIRED,
-    /** Records that a move of the log start took away, on this broker's replicas. */
+    /** Records that fell below the log start offset on this broker's replicas. */
     RECORDS_REMOVED,
-    /** Control entries with what groups want. */
+    /** Log entries with consumer-group commands. */
     GROUP_ENTRIES_PROPOSED,
     CLAIMS_ACCEPTED,
     COMMITS_ACCEPTED,
-    /** Claims, commits and fetches of an epoch that is not the newest. */
+    /** Claims, commits and fetches whose epoch does not own the partition. */
     GROUP_REQUESTS_FENCED,
     FETCHES,
     FETCHES_PARKED,
-    /** Parked fetches answered because their time was over. */
+    /** Long polls that reached their maximum wait. */
     FETCHES_EXPIRED,
     FETCHES_CANCELLED,
     FETCHED_BYTES,
-    /** Stays 0: answers that allow an application more than its prefetch. */
+    /** Responses that allowed more than the client's prefetch limit. Should stay 0. */
     CREDIT_EXCEEDED
   }
 
@@ -88,17 +84,17 @@ public final class PartitionCounters {
     return counters.get(counter).sum();
   }
 
-  /** Batches answered with this error. */
+  /** Returns the number of batches rejected with this error. */
   public long producesRejected(ErrorCode code) {
     return rejectedProduces.get(code).sum();
   }
 
-  /** Partitions of fetches answered with this error. */
+  /** Returns the number of fetches, or partitions in fetches, rejected with this error. */
   public long fetchesRejected(ErrorCode code) {
     return rejectedFetches.get(code).sum();
   }
 
-  /** All values by name, in a fixed order. */
+  /** Returns all values by name, in a fixed order. */
   public Map<String, Long> snapshot() {
     Map<String, Long> values = new LinkedHashMap<>();
     counters.forEach((counter, adder) -> values.put(lower(counter), adder.sum()));

@@ -5,11 +5,7 @@ import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 
-/**
- * Which partition: the id decides, the name is for people.
- *
- * @param topicIdBytes the topic id as it travels in messages
- */
+/** Identifies a partition by topic id and number. It is printed by name, as {@code orders-2}. */
 public record PartitionId(UUID topicId, int partition, String topicName) {
 
   private static final int UUID_BYTES = 16;
@@ -23,14 +19,14 @@ public record PartitionId(UUID topicId, int partition, String topicName) {
     return new PartitionError(code, this + ": " + format.formatted(args));
   }
 
-  /** A topic id as it travels in messages: 16 bytes, most significant first. */
+  /** Encodes a topic id as 16 bytes, big-endian. */
   public static ByteString toBytes(UUID topicId) {
     ByteBuffer bytes = ByteBuffer.allocate(UUID_BYTES);
     bytes.putLong(topicId.getMostSignificantBits()).putLong(topicId.getLeastSignificantBits());
     return ByteString.copyFrom(bytes.flip());
   }
 
-  /** Null when {@code bytes} is no topic id. */
+  /** Decodes a topic id, or returns null if it is not 16 bytes long. */
   public static UUID fromBytes(ByteString bytes) {
     if (bytes.size() != UUID_BYTES) {
       return null;

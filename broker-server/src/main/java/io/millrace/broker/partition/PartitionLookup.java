@@ -7,18 +7,18 @@ import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
 
-/** Finds the partitions that have a running replica on this broker. Threads: any; never blocks. */
+/** Finds the partitions with a running replica on this broker. Thread-safe and non-blocking. */
 public interface PartitionLookup {
 
-  /** Null: unknown, or not here. */
+  /** Returns the local replica, or null if there is none. */
   Partition find(UUID topicId, int partition);
 
-  /** All of them, leading or not. */
+  /** Returns all local replicas, both leaders and followers. */
   default Collection<Partition> all() {
     return List.of();
   }
 
-  /** What to answer when {@link #find} returns null; whoever knows the metadata can say more. */
+  /** Returns the error to report when {@link #find} returns null. */
   default ErrorInfo explainMissing(UUID topicId, int partition) {
     return Errors.info(
         ErrorCode.UNKNOWN_PARTITION,

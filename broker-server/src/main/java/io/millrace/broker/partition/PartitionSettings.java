@@ -3,20 +3,15 @@ package io.millrace.broker.partition;
 import io.millrace.protocol.batch.BatchValidator;
 
 /**
- * What a partition is told by its topic and its broker.
+ * The limits of a partition.
  *
- * @param maxRecordBytes largest record of the topic with its key and headers; {@link
- *     #maxBatchBytes} follows from it
- * @param fsync what a receipt of this topic promises; copied into every receipt
- * @param maxPendingBytes batches proposed and not yet both applied and written by the leader; more
- *     are THROTTLED. One batch is always let in
- * @param maxPendingEntries the same in entries; below the ring size of the Raft group, which would
- *     otherwise reject one batch and take the next
- * @param producerExpiryMillis a producer that stored nothing for this long, in log time, is
- *     forgotten; longer than any delivery timeout, or a late retry could be stored twice
- * @param maxProducers producers remembered; more new ones are THROTTLED
- * @param maxPartitionBytes held at most when the partition starts, 0 = any number; later changes
- *     come by {@link Partition#setMaxBytes}
+ * @param maxRecordBytes the maximum size of a record, including its key and headers
+ * @param maxPendingBytes the maximum size of the batches that are not yet both applied and written
+ *     locally. A single larger batch is still accepted.
+ * @param maxPendingEntries the same limit in entries. It must be below the size of Raft's queue.
+ * @param producerExpiryMillis how long an idle producer is remembered, in log time
+ * @param maxProducers the maximum number of remembered producers
+ * @param maxPartitionBytes the initial value for {@link Partition#setMaxBytes}
  */
 public record PartitionSettings(
     int maxRecordBytes,
@@ -33,10 +28,10 @@ public record PartitionSettings(
 
   private static final long EARLY_PRODUCER_EXPIRY_MILLIS = 60 * 60 * 1000L;
 
-  /** A batch may need a TIME and a PRODUCER_EXPIRE entry in front of it. */
+  /** A TIME and a PRODUCER_EXPIRE entry may precede a batch. */
   static final int MIN_PENDING_ENTRIES = 3;
 
-  /** Largest batch, header included. */
+  /** Returns the maximum size of a batch, including its header. */
   int maxBatchBytes() {
     return maxRecordBytes + BatchValidator.OVERHEAD_BYTES;
   }

@@ -4,15 +4,15 @@ import io.millrace.broker.log.LogPrefix.SegmentStats;
 import java.util.List;
 
 /**
- * When records of a topic are old enough, or too many, to go. Pure: the leader of a partition
- * decides with it, by log time and by its own segments, and replicates what it decided.
+ * Chooses the log start offset from a topic's retention limits. The leader evaluates this pure
+ * function on its own segments and replicates the result.
  *
- * <p>Whole segments go. By age, when the youngest record in it is older than the limit for sure. By
- * size, as soon as more than four fifths of the limit stay: so there is room for what is written
- * until the files are gone.
+ * <p>Only whole segments are deleted. A segment expires when its newest record is older than the
+ * time limit, or when the later segments hold more than four fifths of the size limit. The last
+ * fifth is headroom for records that arrive before the files are removed.
  *
- * @param millis age at which records go, 0 = never
- * @param bytes of record batches that a partition may hold, 0 = any number
+ * @param millis the retention time, or 0 for unlimited
+ * @param bytes the maximum size of a partition's record batches, or 0 for unlimited
  */
 public record RetentionPolicy(long millis, long bytes) {
 
@@ -21,7 +21,7 @@ public record RetentionPolicy(long millis, long bytes) {
   public RetentionPolicy {
     if (millis < 0 || bytes < 0) {
       throw new IllegalArgumentException(
-          "retention of " + millis + " ms, " + bytes + " bytes: must not be negative");
+          "Retention limits must not be negative: " + millis + " ms, " + bytes + " bytes");
     }
   }
 
@@ -30,14 +30,12 @@ public record RetentionPolicy(long millis, long bytes) {
   }
 
   /**
-   * Where the log should start.
+   * Returns the new log start offset, which is at least the current one.
    *
-   * @param segments of the leader, the oldest first
-   * @param logStartOffset where it starts now
-   * @param highWatermark read after the segments
-   * @param logTime log time read after the committed end: at least that of every record below it
-   * @param now by which ages count
-   * @return at least {@code logStart}
+   * @param segments the leader's segments, oldest first
+   * @param highWatermark read after {@code segments}
+   * @param logTime read after {@code highWatermark}, so that no committed record is newer
+   * @param now the time from which ages are measured, in milliseconds since the epoch
    */
   long logStartOffset(
       List<SegmentStats> segments,
@@ -69,8 +67,8 @@ public record RetentionPolicy(long millis, long bytes) {
   }
 
   /**
-   * Log time at the end of the first segment. A log that was copied from the middle on has none up
-   * to its first TIME entry; then that of the next segment that has one, which is later.
+   * Returns the log time at the end of the first segment. A resynced log has no time before its
+   * first TIME entry, so a later segment's time may serve as an upper bound.
    */
   private static long newestLogTime(List<SegmentStats> segments, long logTime) {
     for (SegmentStats segment : segments) {
@@ -81,7 +79,7 @@ public record RetentionPolicy(long millis, long bytes) {
     return logTime;
   }
 
-  /** Records were appended up to one interval after the TIME entry before them. */
+  /** A record can be up to one interval newer than the preceding TIME entry. */
   private boolean isExpired(long newestLogTime, long now) {
     return millis > 0 && now - newestLogTime >= millis + LogClock.INTERVAL_MILLIS;
   }
@@ -90,7 +88,7 @@ public record RetentionPolicy(long millis, long bytes) {
     return bytes > 0 && !segment.active() && remainingBytes - segment.bytes() >= targetBytes();
   }
 
-  /** A little above four fifths: the active segment is counted with its control batches. */
+  /** Returns 81% of the limit. The extra 1% covers control batches in the active segment. */
   private long targetBytes() {
     return bytes - bytes / 5 + bytes / 100;
   }

@@ -26,28 +26,23 @@ import java.util.function.Function;
 import java.util.function.LongSupplier;
 
 /**
- * Decides what a leader appends to its partition, and in which order.
+ * Decides which entries a leader appends and in what order, and acknowledges them when they commit.
+ * A batch passes through {@link #append}, {@link #admit}, Raft and {@link #acknowledge}.
  *
- * <p>Owns: the proposals in flight of one partition, the gate that leadership opens and closes, the
- * producer table.
+ * <p>A batch that is rejected before it is proposed is certainly not stored. If a proposal fails,
+ * the outcome is unknown unless Raft guarantees that it was not appended.
  *
- * <p>Threads: any. Two locks, always in this order. The <em>order lock</em> is held from the
- * decision about a batch until it is proposed, so that the order of decisions is the order of log
- * indexes. The <em>state lock</em> guards every field, is held for a few field accesses and never
- * while proposing; it is the only one that the FSM thread takes. Answers are given with no lock
- * held.
- *
- * <p>Durability: none of its own; a receipt is given when the entry is applied.
- *
- * <p>Errors: refusals are certain (nothing appended). After a proposal the outcome is unknown
- * unless raft says that it certainly did not append.
+ * <p>Thread-safe, with two locks taken in this order. The <em>order lock</em> is held from a
+ * decision until its proposal, so that decisions and log indexes have the same order. The <em>state
+ * lock</em> guards the fields and is never held while proposing. The apply thread takes only the
+ * state lock. Callbacks run without either lock.
  */
 final class Sequencer {
 
   private enum State {
     NOT_LEADING,
     OPEN,
-    /** A transfer drains or runs; opened by the next leaderStarted. */
+    /** A leadership transfer is draining or running. The next {@code leaderStarted} ends it. */
     TRANSFERRING,
     STOPPED
   }
@@ -61,7 +56,7 @@ final class Sequencer {
 
   private final ReentrantLock orderLock = new ReentrantLock();
 
-  /** Answers of failures that raft reported inside propose; guarded by the order lock. */
+  /** Collects failures that Raft reports from inside propose. Guarded by the order lock. */
   private Callbacks failedWhileProposing;
 
   private final Object stateLock = new Object();
@@ -71,7 +66,7 @@ final class Sequencer {
   private PartitionError stopReason;
   private CompletableFuture<Void> drained;
 
-  /** Written under the state lock; read without it for a cheap first look. */
+  /** Written under the state lock. Read without it to reject batches early. */
   private volatile State state = State.NOT_LEADING;
 
   Sequencer(
@@ -118,13 +113,11 @@ final class Sequencer {
   }
 
   /**
-   * Proposes that the log begins at an offset, behind a TIME entry if one is due: so log time has
-   * reached what the move was decided by, also when nobody produces.
+   * Proposes a new log start offset. A TIME entry precedes it if one is due, so that log time
+   * advances with retention even when the partition is idle.
    *
-   * @param logStartOffset at most the committed end as this leader has applied it, or replicas
-   *     would stop
-   * @param done gets an empty error when the move is applied, else why it is not; exactly once, on
-   *     any thread
+   * @param logStartOffset at most the high watermark; a larger value would stop all replicas
+   * @param done receives null when the entry is applied, or else the error
    */
   void moveLogStart(long logStartOffset, Consumer<PartitionError> done) {
     ByteBuffer entry =
@@ -135,10 +128,10 @@ final class Sequencer {
   }
 
   /**
-   * Proposes what groups want.
+   * Appends a batch of consumer-group commands (claims and offset commits) to the Raft log.
    *
-   * @param outcomes gets what each command did when the entry is applied, before {@code done}
-   * @param done as for {@link #moveLogStart}
+   * @param outcomes receives each command's outcome before {@code done} is called
+   * @param done receives null when the entry is applied, or else the error
    */
   void appendGroupCommands(
       ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<PartitionError> done) {
@@ -196,10 +189,10 @@ final class Sequencer {
   }
 
   /**
-   * The decision, under both locks.
+   * Checks leadership, the producer's sequence and capacity. Runs under both locks.
    *
-   * @param proposals gets what to propose, in order
-   * @return the answer, or null when {@code done} waits
+   * @param proposals receives the entries to propose, in order
+   * @return the result, or null if {@code done} will receive it later
    */
   private AppendResult admit(
       ByteBuffer batch,
@@ -262,10 +255,14 @@ final class Sequencer {
     }
     return rejected(
         PartitionError.outcomeUnknown(
-            id, Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " wait already"));
+            id,
+            Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " are already waiting"));
   }
 
-  /** While too many are remembered every batch may be refused, and none brings the expiry along. */
+  /**
+   * Expiry normally accompanies an accepted batch. A full producer table may reject every batch, so
+   * expiry is proposed after a rejection too.
+   */
   private void expireIdleProducers(List<Proposal> proposals) {
     boolean due = logClock.expiryDue(expiryCutoff(), producers.oldestLogTime());
     if (due && inFlight.admit(0) == null) {
@@ -374,7 +371,7 @@ final class Sequencer {
     }
   }
 
-  /** The local log ends with this entry. */
+  /** Frees the capacity of applied entries up to the last one in the local log. */
   void logWritten(long lastIndex) {
     synchronized (stateLock) {
       inFlight.written(lastIndex);
@@ -424,7 +421,7 @@ final class Sequencer {
         return;
       }
       if (term == leaderTerm) {
-        // A transfer failed. What raft rejected meanwhile is not known here yet.
+        // A transfer failed, and Raft may have rejected some proposals while it ran.
         producers.resumed();
       } else {
         abandonInFlight("a newer term began before its outcome was reported", callbacks);
@@ -451,10 +448,10 @@ final class Sequencer {
   }
 
   /**
-   * Takes no new batches and waits for those in flight, so that a transfer finds nothing to reject:
-   * raft would reject one batch and could take the next after a failed transfer, in the same term.
+   * Rejects new batches and drains those in flight. Otherwise Raft could reject one batch during
+   * the transfer and, if the transfer fails, accept the next one in the same term.
    *
-   * @return completed when nothing is in flight, or this replica does not lead
+   * @return a future that completes when no proposal is in flight or leadership is lost
    */
   CompletableFuture<Void> closeForTransfer() {
     synchronized (stateLock) {
@@ -471,7 +468,7 @@ final class Sequencer {
     }
   }
 
-  /** Takes batches again. Only for a transfer that was never handed to raft. */
+  /** Accepts batches again. Only valid if Raft never started the transfer. */
   void cancelTransfer() {
     synchronized (stateLock) {
       if (state == State.TRANSFERRING) {
@@ -480,7 +477,7 @@ final class Sequencer {
     }
   }
 
-  /** Answers everything; nothing is taken any more. */
+  /** Fails all pending and future requests. */
   void stop(PartitionError reason) {
     Callbacks callbacks = new Callbacks();
     synchronized (stateLock) {
@@ -490,14 +487,14 @@ final class Sequencer {
       stopReason = reason;
       state = State.STOPPED;
       abandonInFlight(reason.message(), callbacks);
-      // The log may never write the rest: it goes with the group, and the budget stays.
+      // The remaining entries may never be written, so return their bytes to the shared budget.
       inFlight.written(Long.MAX_VALUE);
       checkDrained(callbacks);
     }
     callbacks.run();
   }
 
-  /** Under the state lock: their handles will not be applied here with an answer. */
+  /** Fails all proposals in flight with an unknown outcome. Requires the state lock. */
   private void abandonInFlight(String reason, Callbacks callbacks) {
     for (Proposal proposal : inFlight.all()) {
       inFlight.remove(proposal);
@@ -513,7 +510,7 @@ final class Sequencer {
   private void clearPendingProducers(String reason, Callbacks callbacks) {
     for (Proposal.OfRecords records : producers.clearPending()) {
       if (!inFlight.contains(records)) {
-        // Told "unknown" before; only retries can wait. The others wait for raft's own answer.
+        // The original request has already failed, so Raft will not notify the waiting retries.
         failBatch(records, PartitionError.outcomeUnknown(id, reason), callbacks);
       }
     }

@@ -14,24 +14,19 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongConsumer;
 
 /**
- * Claims and committed offsets of all groups at one partition.
+ * The claims and committed offsets of all consumer groups in one partition.
  *
- * <p>The fence is the newest epoch that claimed the partition. Only the claim with that epoch may
- * commit, so whoever was told late that a partition is another's cannot move what the other has
- * found. What is processed only grows, except by a rewind.
+ * <p>A group's <em>fence epoch</em> is the newest epoch that has claimed the partition. Only that
+ * claim may commit, so a former owner cannot overwrite its successor's progress. The set of
+ * processed offsets only grows, unless a commit asks to rewind.
  *
- * <p>Owns: one immutable value per group; equal on all replicas at equal log indexes, because it
- * changes by commands only and uses nothing but the command and the offsets at its place in the
- * log.
- *
- * <p>Threads: {@link #apply} and {@link #restore} on the FSM thread; reads on any.
+ * <p>{@link #apply} and {@link #restore} run on the apply thread. Any thread may read.
  */
 public final class ConsumerGroupTable {
 
   /**
-   * Fences of deleted groups that are kept; beyond it the one with the lowest epoch goes. What
-   * replicas agree on depends on this number. A commit of a deleted group is refused without its
-   * fence too; the fence keeps a late claim out.
+   * The number of deleted groups whose fence epochs are kept to reject late claims. The lowest
+   * epoch is dropped first. Changing this value would make replicas diverge.
    */
   static final int MAX_TOMBSTONES = 1000;
 
@@ -41,24 +36,22 @@ public final class ConsumerGroupTable {
   private long bytes;
   private boolean discarded;
 
-  /**
-   * @param bytesChanged told by how many bytes the heap used changes
-   */
+  /** Creates an empty table that reports changes of its heap usage to {@code bytesChanged}. */
   public ConsumerGroupTable(LongConsumer bytesChanged) {
     this.bytesChanged = bytesChanged;
   }
 
-  /** Null when the partition knows nothing of the group. */
+  /** Returns the group's state, or null if the group is unknown. */
   public GroupOffsets get(String group) {
     return groups.get(group);
   }
 
-  /** Deleted ones included. */
+  /** Returns the number of groups, including deleted ones. */
   public int size() {
     return groups.size();
   }
 
-  /** Groups that have a committed offset or a claim here, in no order. */
+  /** Returns the groups with a committed offset or a claim, in no particular order. */
   public List<String> names() {
     List<String> names = new ArrayList<>();
     groups.forEach(
@@ -70,12 +63,7 @@ public final class ConsumerGroupTable {
     return names;
   }
 
-  /**
-   * Applies one command.
-   *
-   * @param logStartOffset at this place of the log
-   * @param nextOffset the committed end at this place of the log
-   */
+  /** Applies one command, given the partition's offsets at the command's log index. */
   public GroupOutcome apply(GroupCommand command, long logStartOffset, long nextOffset) {
     GroupOffsets current = groups.getOrDefault(command.getGroup(), GroupOffsets.NONE);
     Context context = new Context(command.getGroup(), current, logStartOffset, nextOffset);
@@ -88,7 +76,7 @@ public final class ConsumerGroupTable {
               throw new UnknownControlEntryException(
                   "command of group "
                       + command.getGroup()
-                      + " is of a kind that this version does not know: upgrade this broker",
+                      + " has an unknown type; upgrade this broker",
                   null);
         };
     if (outcome.accepted()) {
@@ -97,7 +85,7 @@ public final class ConsumerGroupTable {
     return outcome;
   }
 
-  /** A group and where the log is. */
+  /** A group's state and the partition's offsets before a command. */
   private record Context(String group, GroupOffsets current, long logStartOffset, long nextOffset) {
 
     GroupOutcome rejected(ErrorCode code, String text) {
@@ -138,13 +126,12 @@ public final class ConsumerGroupTable {
               true);
       case START_NONE ->
           context.rejected(
-              ErrorCode.NO_OFFSET,
-              "there is no committed offset here, and the claim does not say where to start");
+              ErrorCode.NO_OFFSET, "no offset is committed and the claim has no start policy");
       case UNRECOGNIZED ->
           throw new UnknownControlEntryException(
               "claim of group "
                   + context.group
-                  + " starts by a rule that this version does not know: upgrade this broker",
+                  + " has an unknown start policy; upgrade this broker",
               null);
     };
   }
@@ -166,10 +153,7 @@ public final class ConsumerGroupTable {
     if (requested.end() > context.nextOffset) {
       return context.rejected(
           ErrorCode.OFFSET_OUT_OF_RANGE,
-          "commit of offset "
-              + requested.end()
-              + ", but the committed end is "
-              + context.nextOffset);
+          "offset " + requested.end() + " is above the high watermark " + context.nextOffset);
     }
     boolean fences = commit.getClaimEpoch() == 0 && commit.getFenceEpoch() > current.fenceEpoch();
     GroupOffsets fenced = fences ? current.fencedAt(commit.getFenceEpoch()) : current;
@@ -261,13 +245,13 @@ public final class ConsumerGroupTable {
     }
   }
 
-  /** The replica ends: what the state takes on the heap counts no more. Any thread. */
+  /** Releases the table's heap accounting when the replica stops. Any thread may call this. */
   public synchronized void discard() {
     count(-bytes);
     discarded = true;
   }
 
-  /** Sorted by name, so that equal states have equal bytes. */
+  /** Returns the groups sorted by name, so that equal states serialize to equal bytes. */
   public List<GroupImage> toImage() {
     List<GroupImage> images = new ArrayList<>(groups.size());
     groups.forEach((name, group) -> images.add(group.toImage(name)));

@@ -13,27 +13,28 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** A control batch as the state machine of a partition understands it. */
+/** A decoded control batch of a partition's log. */
 public sealed interface ControlEntry {
 
-  /** Log time reaches a value; a smaller one than before changes nothing. */
+  /** Advances the log time. A smaller value has no effect. */
   record Time(long logTimeMillis) implements ControlEntry {}
 
-  /** Records below are gone; a smaller value than before changes nothing. */
+  /** Advances the log start offset. A smaller value has no effect. */
   record LogStart(long logStartOffset) implements ControlEntry {}
 
-  /** Producers whose last batch has a smaller log time are forgotten. */
+  /** Removes the producers whose last batch is older than the given log time. */
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}
 
-  /** What groups want, in order. */
+  /** Consumer-group commands, to be applied in order. */
   record Groups(List<GroupCommand> commands) implements ControlEntry {}
 
-  /** Only takes a log index. */
+  /** A Raft entry that does not affect the partition's state. */
   record Neutral(ControlType type) implements ControlEntry {}
 
   /**
-   * @throws UnknownControlEntryException for what this version does not know or cannot read:
-   *     skipping it would let replicas diverge, so the replica must stop
+   * Decodes a control batch.
+   *
+   * @throws UnknownControlEntryException if the entry is malformed or from a newer version
    */
   static ControlEntry decode(ByteBuffer batch) {
     try {
@@ -50,7 +51,7 @@ public sealed interface ControlEntry {
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
         case CONF, NO_OP -> new Neutral(record.type());
-        // In files only, of the metadata group, or of later versions.
+        // These types belong to segment files, the metadata log or a future version.
         case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, CLEAN_POINT -> throw unknown(record);
       };
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
@@ -64,7 +65,9 @@ public sealed interface ControlEntry {
             + (record.type() == null ? record.code() : record.type())
             + " and version "
             + record.version()
-            + " is unknown to this version's partitions: upgrade this broker",
+            + " is not supported; upgrade this broker",
         null);
   }
+
+
 }

@@ -3,13 +3,13 @@ package io.millrace.broker.state;
 import io.millrace.broker.state.message.GroupImage;
 
 /**
- * What a partition knows of one group.
+ * The state of one consumer group in one partition.
  *
- * @param fenceEpoch newest epoch that claimed or fenced the partition; 0 = none did
- * @param member of the claim with that epoch; empty = a tool set the fence
- * @param held that claim is in force
- * @param processed null = nothing was ever committed, or the group was deleted
- * @param commitTimeMillis log time of the last commit, 0 = none
+ * @param fenceEpoch the newest epoch that has claimed or fenced the partition, or 0
+ * @param member the member with that epoch, or empty if an admin operation set it
+ * @param held true until that claim is released
+ * @param processed the committed offsets, or null if there are none
+ * @param commitTimeMillis the log time of the last commit, or 0
  */
 public record GroupOffsets(
     long fenceEpoch,
@@ -22,10 +22,10 @@ public record GroupOffsets(
   /** The state of a group that the partition has never seen. */
   public static final GroupOffsets NONE = new GroupOffsets(0, "", false, null, "", 0);
 
-  /** Of the record and its map entry on the heap, without name, member, ranges and metadata. */
+  /** The heap size of this record and its map entry, excluding strings and ranges. */
   private static final int FIXED_BYTES = 200;
 
-  /** What is left of a deleted group: its fence. */
+  /** Returns true for a deleted group, of which only the fence epoch remains. */
   boolean isTombstone() {
     return processed == null && !held;
   }
@@ -66,7 +66,7 @@ public record GroupOffsets(
         fenceEpoch, member, held && !release, now, note, Math.max(commitTimeMillis, timeMillis));
   }
 
-  /** Heap that this costs, about. */
+  /** Returns the approximate heap usage. */
   long bytes(String group) {
     long ranges = processed == null ? 0 : 16L * processed.ranges();
     return FIXED_BYTES + 2L * (group.length() + member.length() + metadata.length()) + ranges;

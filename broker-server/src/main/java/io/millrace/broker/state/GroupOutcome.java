@@ -3,14 +3,12 @@ package io.millrace.broker.state;
 import io.millrace.common.ErrorCode;
 
 /**
- * What one group command did at its place in the log.
+ * The effect of one consumer-group command. The offsets are those at the command's log index.
  *
- * @param error NONE = it was taken
- * @param text why not
- * @param after what the partition knows of the group behind it
- * @param started a claim found no committed offset and set one
- * @param logStartOffset at that place
- * @param highWatermark at that place
+ * @param error {@code NONE} if the command was accepted
+ * @param text the reason for a rejection
+ * @param after the group's state after the command
+ * @param started true if a claim found no committed offset and applied its start policy
  */
 public record GroupOutcome(
     ErrorCode error,

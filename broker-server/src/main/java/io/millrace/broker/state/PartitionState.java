@@ -8,22 +8,18 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What a partition's replicas agree on: offsets, log start, log time, producers, groups.
+ * The replicated state of a partition: offsets, log time, producers and consumer groups. It is
+ * restored from a checkpoint and the log entries after it.
  *
- * <p>Owns: these values; equal on all replicas at equal log indexes.
+ * <p>Confined to the apply thread. The two tables document their own threading.
  *
- * <p>Threads: changed and read on the FSM thread; the tables of producers and groups have their own
- * rules.
- *
- * <p>Durability: {@link #toImage} in the replica's checkpoint, the rest by replay.
- *
- * @param <H> handle of a batch in flight, see {@link ProducerTable}
+ * @param <H> the handle of a batch in flight; see {@link ProducerTable}
  */
 public final class PartitionState<H> {
 
   private static final int IMAGE_VERSION = 1;
 
-  /** Groups are in it: a broker that does not know them must not lose them. */
+  /** A separate version, so that an older broker rejects the image instead of dropping groups. */
   private static final int IMAGE_VERSION_WITH_GROUPS = 2;
 
   private final ProducerTable<H> producers;
@@ -45,18 +41,18 @@ public final class PartitionState<H> {
     return groups;
   }
 
-  /** Applies what groups want, in order; one outcome for each. */
+  /** Applies consumer-group commands in order and returns one outcome for each. */
   public List<GroupOutcome> apply(List<GroupCommand> commands) {
     List<GroupOutcome> outcomes = new ArrayList<>(commands.size());
     commands.forEach(command -> outcomes.add(groups.apply(command, logStartOffset, nextOffset)));
     return outcomes;
   }
 
-  /** Gives offsets to records; returns the first one. */
+  /** Assigns offsets to a batch of records and returns the first. */
   public long append(int records) {
     if (records < 1) {
       throw new IllegalStateException(
-          "record batch with " + records + " offsets at offset " + nextOffset);
+          "record batch with " + records + " records at offset " + nextOffset);
     }
     long baseOffset = nextOffset;
     nextOffset = Math.addExact(nextOffset, records);
@@ -70,12 +66,12 @@ public final class PartitionState<H> {
   public void advanceLogStart(long offset) {
     if (offset > nextOffset) {
       throw new IllegalStateException(
-          "log start would move to " + offset + ", beyond the end " + nextOffset);
+          "log start offset " + offset + " would exceed the high watermark " + nextOffset);
     }
     logStartOffset = Math.max(logStartOffset, offset);
   }
 
-  /** Behind the last applied record: the committed end. */
+  /** Returns the offset after the last applied record, which is the high watermark. */
   public long nextOffset() {
     return nextOffset;
   }
@@ -84,12 +80,12 @@ public final class PartitionState<H> {
     return logStartOffset;
   }
 
-  /** Milliseconds since the epoch; 0 before the first TIME entry. */
+  /** Returns milliseconds since the epoch, or 0 before the first TIME entry. */
   public long logTime() {
     return logTime;
   }
 
-  /** Equal states give equal bytes. */
+  /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
   public ByteString toImage() {
     return PartitionImage.newBuilder()
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
@@ -108,11 +104,11 @@ public final class PartitionState<H> {
     try {
       image = PartitionImage.parseFrom(bytes);
     } catch (InvalidProtocolBufferException e) {
-      throw new IllegalStateException("unreadable checkpoint of a partition", e);
+      throw new IllegalStateException("unreadable partition checkpoint", e);
     }
     if (image.getVersion() < IMAGE_VERSION || image.getVersion() > IMAGE_VERSION_WITH_GROUPS) {
       throw new IllegalStateException(
-          "checkpoint of a partition has version "
+          "the partition checkpoint has version "
               + image.getVersion()
               + "; this broker reads versions "
               + IMAGE_VERSION

@@ -4,16 +4,16 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * What a group has processed of one partition: everything below an offset, and ranges above it.
+ * An immutable set of processed offsets: all offsets below {@link #offset}, plus ranges above it.
+ * For example, offset 5 with the range [7, 9) contains 0 to 4, 7 and 8.
  *
- * <p>Owns: immutable values. The ranges are ascending, do not touch each other, and begin above the
- * offset: equal sets are equal objects.
+ * <p>The ranges are ascending and separated by gaps, so each set has exactly one representation.
  */
 public final class ProcessedOffsets {
 
   /**
-   * Ranges that are kept. A set with more loses its highest ones: those records are delivered
-   * again, none is skipped. What replicas agree on depends on this number.
+   * The maximum number of ranges. The highest ones are dropped beyond it, which causes redelivery
+   * but no loss. Changing this value would make replicas diverge.
    */
   public static final int MAX_RANGES = 1000;
 
@@ -21,7 +21,7 @@ public final class ProcessedOffsets {
 
   private final long offset;
 
-  /** First and end of each range. */
+  /** The first offset and the exclusive end of each range. */
   private final long[] bounds;
 
   private ProcessedOffsets(long offset, long[] bounds) {
@@ -33,9 +33,7 @@ public final class ProcessedOffsets {
     return new ProcessedOffsets(offset, NONE);
   }
 
-  /**
-   * @param ranges first and end of each, see {@link #validate}
-   */
+  /** Creates a set from pairs of first offset and exclusive end that pass {@link #validate}. */
   public static ProcessedOffsets of(long offset, long[] ranges) {
     return normalize(offset, ranges, ranges.length);
   }
@@ -44,7 +42,7 @@ public final class ProcessedOffsets {
     return of(offset, ranges.stream().mapToLong(Long::longValue).toArray());
   }
 
-  /** Why this is no set of processed records, or null. Ranges may touch the offset. */
+  /** Returns null if the ranges are valid, or else the problem. Adjacent ranges are allowed. */
   public static String validate(long offset, List<Long> ranges) {
     if (offset < 0) {
       return "offset " + offset + " is negative";
@@ -63,14 +61,14 @@ public final class ProcessedOffsets {
             + end
             + " is empty or begins below "
             + last
-            + ", where the one before it ends";
+            + ", the end of the previous range";
       }
       last = end;
     }
     return null;
   }
 
-  /** Joins ranges that touch, lets the offset swallow what touches it, keeps the lowest ones. */
+  /** Merges overlapping and adjacent ranges, and keeps at most {@link #MAX_RANGES}. */
   private static ProcessedOffsets normalize(long offset, long[] ascending, int length) {
     long from = offset;
     long[] joined = new long[length];
@@ -90,7 +88,7 @@ public final class ProcessedOffsets {
     return new ProcessedOffsets(from, Arrays.copyOf(joined, Math.min(size, 2 * MAX_RANGES)));
   }
 
-  /** What is in one of both. */
+  /** Returns the offsets that are in either set. */
   public ProcessedOffsets union(ProcessedOffsets other) {
     if (bounds.length == 0 && other.bounds.length == 0) {
       return offset >= other.offset ? this : other;
@@ -116,7 +114,7 @@ public final class ProcessedOffsets {
     return normalize(Math.max(offset, other.offset), merged, size);
   }
 
-  /** Everything below is processed, and this is not. */
+  /** Returns the lowest unprocessed offset. */
   public long offset() {
     return offset;
   }
@@ -133,7 +131,7 @@ public final class ProcessedOffsets {
     return bounds[2 * range + 1];
   }
 
-  /** Behind the highest processed record. */
+  /** Returns the offset after the highest processed record. */
   public long end() {
     return bounds.length == 0 ? offset : bounds[bounds.length - 1];
   }
@@ -147,11 +145,11 @@ public final class ProcessedOffsets {
       return true;
     }
     int at = Arrays.binarySearch(bounds, record);
-    // At a first bound it is inside, at an end bound outside; in between the parity says it.
+    // Even indexes start a range and odd indexes end one.
     return at >= 0 ? at % 2 == 0 : (-at - 1) % 2 == 1;
   }
 
-  /** Records from {@code from} up to {@code to} (exclusive) that are not processed. */
+  /** Counts the unprocessed offsets in {@code [from, to)}. */
   public long countUnprocessed(long from, long to) {
     long start = Math.max(from, offset);
     if (start >= to) {
@@ -164,7 +162,7 @@ public final class ProcessedOffsets {
     return missing;
   }
 
-  /** First record at or above {@code from} that is not processed. */
+  /** Returns the first unprocessed offset at or above {@code from}. */
   public long firstUnprocessed(long from) {
     long at = Math.max(from, offset);
     for (int i = 0; i < bounds.length && bounds[i] <= at; i += 2) {

@@ -1,6 +1,6 @@
 package io.millrace.broker.state;
 
-/** An entry that a replica must not skip and does not understand. */
+/** A log entry that this broker cannot apply. Skipping it would make the replicas diverge. */
 public final class UnknownControlEntryException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;

@@ -459,7 +459,7 @@ class DataPathTest {
     RawClient.Response rejected = client.read();
     ProduceResponse response = rejected.header(ProduceResponse.parser());
     assertThat(response.getResults(0).getError().getCode()).isEqualTo(ErrorCode.THROTTLED.number());
-    assertThat(response.getContext().getThrottleMillis()).isEqualTo(PendingProduce.THROTTLE_MILLIS);
+    assertThat(response.getContext().getThrottleMillis()).isEqualTo(ProduceHandler.THROTTLE_MILLIS);
     raft.release();
     for (int i = 1; i < sent; i++) {
       client.read();

@@ -24,6 +24,8 @@ import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
@@ -32,11 +34,13 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -635,5 +639,69 @@ class ReaderTest {
         .isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> reader.seek(T0, 0)).isInstanceOf(ClientClosedException.class);
     reader.close();
+  }
+
+  @Test
+  void malformedRecordStopsOnlyItsPartitionAndLosesNoOtherRecord() {
+    produce(0, 0, 5, 5);
+    produce(1, 100, 5, 5);
+    Serde<String> rejectsV2 =
+        Serdes.of(
+            Records::bytes,
+            bytes -> {
+              String value = Serdes.string().deserialize(bytes);
+              if (value.equals("v2")) {
+                throw new IOException("malformed");
+              }
+              return value;
+            });
+    Reader<String, String> reader = client.reader(Serdes.string(), rejectsV2);
+    reader.assign(List.of(T0, new TopicPartition("t", 1)));
+    awaitBuffered(reader, 2);
+    assertThat(reader.poll(Duration.ZERO)).map(ConsumerRecord::value).isEqualTo(numbers(0, 2));
+    UnreadableBatchException failure =
+        catchThrowableOfType(UnreadableBatchException.class, () -> reader.poll(Duration.ZERO));
+    assertThat(failure.baseOffset()).isEqualTo(2);
+
+    reader.seek(T0, failure.nextOffset());
+    awaitBuffered(reader, 2);
+    assertThat(reader.poll(Duration.ZERO))
+        .map(ConsumerRecord::value)
+        .containsExactlyInAnyOrder("v3", "v4", "v100", "v101", "v102", "v103", "v104");
+  }
+
+  @Test
+  void busyPartitionDoesNotHideFailureOfAnother() {
+    produce(1, 0, 10, 10);
+    Reader<byte[], byte[]> reader = client.reader();
+    reader.assign(List.of(T0, new TopicPartition("t", 1)));
+    reader.seek(T0, 1_000);
+    awaitBuffered(reader, 1);
+    await().until(() -> reader.health().contains("stopped"));
+    assertThatThrownBy(() -> reader.poll(Duration.ZERO))
+        .isInstanceOf(OffsetOutOfRangeException.class);
+    assertThat(reader.poll(Duration.ZERO)).hasSize(10);
+  }
+
+  @Test
+  void readsConfigurationFromProperties() {
+    Properties properties = new Properties();
+    properties.put("auto.offset.reset", "latest");
+    properties.put("max.poll.records", 2_000);
+    properties.put("fetch.max.wait.ms", "20");
+    ReaderConfig config = ReaderConfig.from(properties);
+    assertThat(config.start()).isEqualTo(OffsetSpec.latest());
+    assertThat(config.prefetch()).isEqualTo(Prefetch.of(4_000).withMaxPollRecords(2_000));
+    assertThat(config.maxWait()).hasMillis(20);
+  }
+
+  private static void awaitBuffered(Reader<?, ?> reader, int partitions) {
+    // An empty seek starts fetching without consuming records.
+    reader.seek(List.of(), OffsetSpec.earliest());
+    await()
+        .until(
+            () ->
+                reader.health().lines().filter(line -> line.contains("buffered")).count()
+                    == partitions);
   }
 }

@@ -7,11 +7,12 @@ import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.RecordScanner;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
@@ -35,8 +36,6 @@ public final class DeadLetters {
 
   /** The broker's limit on processed ranges above a committed offset. */
   private static final int MAX_RANGES = 1_000;
-
-  private static final long POLL_MILLIS = 500;
 
   private final MillraceClient client;
   private final Admin admin;
@@ -120,28 +119,17 @@ public final class DeadLetters {
   void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
       throws InterruptedException {
     long left = selection.maxRecords();
-    try (Reader<byte[], byte[]> reader = client.reader()) {
-      reader.assign(partitions);
-      for (TopicPartition tp : partitions) {
-        CommittedOffset mark = marks.get(tp);
-        reader.seek(tp, mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset()));
-      }
-      long quietSince = System.nanoTime();
-      while (partitions.stream().anyMatch(tp -> reader.position(tp) < ends.get(tp))) {
-        List<ConsumerRecord<byte[], byte[]>> polled = reader.poll(Duration.ofMillis(POLL_MILLIS));
-        if (!polled.isEmpty()) {
-          quietSince = System.nanoTime();
-        } else if (System.nanoTime() - quietSince > timeout.toNanos()) {
-          throw new CommandException(
-              "no letter of " + topic + " for " + timeout.toSeconds() + " s: " + reader.health());
-        }
-        for (ConsumerRecord<byte[], byte[]> letter : polled) {
-          if (isOpen(letter)
-              && selection.matches(letter)
-              && (!visitor.visit(letter) || --left == 0)) {
-            return;
-          }
-          quietSince = System.nanoTime();
+    Map<TopicPartition, Long> from = new LinkedHashMap<>();
+    for (TopicPartition tp : partitions) {
+      CommittedOffset mark = marks.get(tp);
+      from.put(tp, Math.max(starts.get(tp), mark == null ? 0 : mark.offset()));
+    }
+    try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.FAIL)) {
+      for (var letter = scanner.next(timeout); letter != null; letter = scanner.next(timeout)) {
+        if (isOpen(letter)
+            && selection.matches(letter)
+            && (!visitor.visit(letter) || --left == 0)) {
+          return;
         }
       }
     }
@@ -150,7 +138,7 @@ public final class DeadLetters {
   private boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
     TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
     CommittedOffset mark = marks.get(tp);
-    return letter.offset() < ends.get(tp) && (mark == null || !mark.isProcessed(letter.offset()));
+    return mark == null || !mark.isProcessed(letter.offset());
   }
 
   /** Collects redriven or purged records and marks them in batches. */

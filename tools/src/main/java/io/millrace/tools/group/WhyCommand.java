@@ -2,9 +2,6 @@ package io.millrace.tools.group;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.common.TopicPartition;
@@ -17,6 +14,7 @@ import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.RecordScanner;
 import io.millrace.tools.dlq.DeadLetters;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -201,12 +199,10 @@ final class WhyCommand implements Callable<Integer> {
   /** Describes the key of the first unprocessed record, or returns an empty string. */
   private static String key(MillraceClient client, OffsetFetchResult each) {
     TopicPartition partition = new TopicPartition(each.getTopic(), each.getPartition());
-    try (Reader<byte[], byte[]> reader =
-        client.reader(ReaderConfig.builder().prefetch(1).build())) {
-      reader.assign(List.of(partition));
-      reader.seek(partition, Math.max(each.getOffset(), each.getLogStartOffset()));
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(READ_MILLIS));
-      byte[] key = records.isEmpty() ? null : records.get(0).key();
+    long offset = Math.max(each.getOffset(), each.getLogStartOffset());
+    try (RecordScanner scanner = RecordScanner.at(client, partition, offset)) {
+      var record = scanner.poll(Duration.ofMillis(READ_MILLIS));
+      byte[] key = record == null ? null : record.key();
       return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";
     }
   }

@@ -10,12 +10,11 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.RecordScanner;
 import io.millrace.tools.dlq.DeadLetters;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -178,16 +177,11 @@ final class CopySearch {
   }
 
   private void read(List<TopicPartition> partitions) {
-    List<TopicPartition> left = unfinished(partitions);
-    if (left.isEmpty()) {
-      return;
-    }
+    Map<TopicPartition, Long> from = new HashMap<>();
+    partitions.forEach(tp -> from.put(tp, positions.get(tp)));
     long began = System.nanoTime();
-    try (Reader<byte[], byte[]> reader =
-        client.reader(ReaderConfig.builder().dataLossPolicy(DataLossPolicy.SKIP).build())) {
-      reader.assign(left);
-      left.forEach(tp -> reader.seek(tp, positions.get(tp)));
-      while (!left.isEmpty()) {
+    try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.SKIP)) {
+      while (!scanner.isDone()) {
         if (read >= bounds.records()) {
           stopReason = "the search stopped after " + Formats.count(bounds.records(), "record");
           return;
@@ -196,28 +190,19 @@ final class CopySearch {
           stopReason = "the search stopped after " + Formats.millis(bounds.time().toMillis());
           return;
         }
-        for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(POLL_MILLIS))) {
+        var record = scanner.poll(Duration.ofMillis(POLL_MILLIS));
+        if (record != null) {
           inspect(record);
         }
-        for (TopicPartition tp : left) {
-          positions.put(tp, Math.max(positions.get(tp), reader.position(tp)));
-        }
-        List<TopicPartition> still = unfinished(left);
-        if (still.size() < left.size()) {
-          reader.assign(still);
-          left = still;
-        }
       }
+      partitions.forEach(tp -> positions.put(tp, ends.get(tp)));
     } finally {
       leftNanos -= System.nanoTime() - began;
     }
   }
 
   private void inspect(ConsumerRecord<byte[], byte[]> record) {
-    TopicPartition tp = new TopicPartition(record.topic(), record.partition());
-    if (record.offset() >= ends.get(tp)) {
-      return;
-    }
+    positions.put(record.topicPartition(), record.offset() + 1);
     read++;
     FailureHeaders headers = FailureHeaders.of(record);
     RecordLocation location = target.location();
@@ -227,10 +212,6 @@ final class CopySearch {
         && headers.originOffset() == location.offset()) {
       hits.add(record);
     }
-  }
-
-  private List<TopicPartition> unfinished(List<TopicPartition> partitions) {
-    return partitions.stream().filter(tp -> positions.get(tp) < ends.get(tp)).toList();
   }
 
   private long unread() {

@@ -8,10 +8,7 @@ import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -26,6 +23,7 @@ import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.RecordScanner;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
@@ -150,17 +148,8 @@ public final class WhereCommand implements Callable<Integer> {
   /** Reads the record, or returns null if retention has just deleted it. */
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
-    TopicPartition tp = location.topicPartition();
-    ReaderConfig one =
-        ReaderConfig.builder().prefetch(1).dataLossPolicy(DataLossPolicy.SKIP).build();
-    try (Reader<byte[], byte[]> reader = client.reader(one)) {
-      reader.assign(List.of(tp));
-      reader.seek(tp, location.offset());
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(READ_MILLIS));
-      if (records.isEmpty()) {
-        throw new CommandException(location + " cannot be read: " + reader.health());
-      }
-      return records.get(0).offset() == location.offset() ? records.get(0) : null;
+    try (var scanner = RecordScanner.at(client, location.topicPartition(), location.offset())) {
+      return scanner.next(Duration.ofMillis(READ_MILLIS));
     }
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.fetch;
 
+import io.millrace.common.MillraceException;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.util.Ticks;
@@ -83,8 +84,12 @@ final class FetchCollector {
       pauseUntilNanos = readUnlocked(cursor.handle, batch, cursor.position, limit, out);
     } catch (InvalidBatchException e) {
       onUnreadable(cursor, batch, e);
-      return;
-    }
+return;
+} catch (MillraceException e) {
+// The codec's library is unavailable, so fetching again cannot help.
+state.fail(cursor, e);
+return;
+}
     if (cursor.generation != generation) {
       // The partition was removed while the lock was released.
       state.orphaned += out.size() - sizeBefore;
