@@ -84,8 +84,7 @@ class ByteLimitIT {
         if (refusal != null) {
           assertThat(refusal.outcome()).isEqualTo(Outcome.NOT_DONE);
           assertThat(refusal)
-              .hasMessageContaining(
-                  "does not fit into the " + LIMIT_BYTES + " that its topic allows");
+              .hasMessageContaining("exceed its limit of " + LIMIT_BYTES + "; delete records");
           return acknowledged;
         }
         assertThat(acknowledged * (long) VALUE_BYTES).isLessThan(LIMIT_BYTES);

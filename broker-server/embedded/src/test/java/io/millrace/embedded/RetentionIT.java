@@ -164,7 +164,7 @@ class RetentionIT {
     assertThat(delete(10)).as("gone already").isEqualTo(25);
     assertThatThrownBy(() -> delete(41))
         .isInstanceOf(MillraceException.class)
-        .hasMessageContaining("committed end 40")
+        .hasMessageContaining("high watermark 40")
         .extracting(e -> ((MillraceException) e).code())
         .isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     awaitFirstIndexAbove(10);

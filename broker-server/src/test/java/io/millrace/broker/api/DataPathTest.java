@@ -435,7 +435,7 @@ class DataPathTest {
     ErrorInfo late = response.getResults(0).getError();
     assertThat(late.getCode()).isEqualTo(ErrorCode.REQUEST_TIMEOUT.number());
     assertThat(late.getText())
-        .isEqualTo("not committed within 360 ms; it may still be: retry with the same sequence");
+        .isEqualTo("Not committed within 360 ms. It may still commit; retrying is safe");
     assertThat(response.getResults(1).getError().getCode())
         .isEqualTo(ErrorCode.UNKNOWN_PARTITION.number());
     raft.release();

@@ -155,7 +155,7 @@ class PartitionTest {
     assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
     assertThat(fixture.partition.earliestOffset().offset()).isEqualTo(4);
     assertThatThrownBy(() -> fixture.partition.apply(9, 1, logStartOffset(11), null))
-        .hasMessageContaining("beyond the end 10");
+        .hasMessageContaining("exceed the high watermark 10");
   }
 
   private static ByteBuffer logStartOffset(long offset) {
