@@ -453,7 +453,7 @@ final class BrokerParts {
 
   private void authorizePeer(KnownPeers knownPeers, PeerHelloRequest hello) {
     knownPeers.learn(hello);
-    String error = knownPeers.refusal(hello.getBrokerId(), hello.getIncarnation());
+    String error = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());
     if (error == null) {
       others.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
     } else if (!hello.getJoins()) {

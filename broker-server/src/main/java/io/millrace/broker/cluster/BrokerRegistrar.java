@@ -25,8 +25,8 @@ import org.slf4j.LoggerFactory;
 public final class BrokerRegistrar implements AutoCloseable {
 
   static final long ATTEMPT_MILLIS = 10_000;
-  static final long FIRST_PAUSE_MILLIS = 200;
-  static final long MAX_PAUSE_MILLIS = 5000;
+  static final long INITIAL_BACKOFF_MILLIS = 200;
+  static final long MAX_BACKOFF_MILLIS = 5000;
 
   private static final Logger LOG = LoggerFactory.getLogger(BrokerRegistrar.class);
 
@@ -35,7 +35,7 @@ public final class BrokerRegistrar implements AutoCloseable {
   private final Consumer<String> onRejected;
   private final Function<BrokerEntry, MetadataCommand> command;
   private final IntConsumer onRegistered;
-  private final Backoff backoff = new Backoff(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
+  private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private final AtomicBoolean registering = new AtomicBoolean();
   private volatile BrokerEntry broker;
   private volatile long registeredIndex = Long.MAX_VALUE;

@@ -207,7 +207,8 @@ public final class ClusterMetadata implements MetadataService {
    */
   private CompletableFuture<MetadataResult> submitAndApply(MetadataCommand command, long deadline) {
     return submitter
-        .submit(command, deadline - scheduler.nowMillis(), CommandSubmitter.CLIENT_PATIENCE_MILLIS)
+        .submit(
+            command, deadline - scheduler.nowMillis(), CommandSubmitter.CLIENT_LEADER_WAIT_MILLIS)
         .thenCompose(
             result -> {
               long index = MetadataResults.isDone(result) ? result.getIndex() : 0;

@@ -33,10 +33,10 @@ final class CommandSubmitter {
   static final long WATCH_MILLIS = 100;
 
   /** Time without a leader after which a client is told to try another broker. */
-  static final long CLIENT_PATIENCE_MILLIS = 1500;
+  static final long CLIENT_LEADER_WAIT_MILLIS = 1500;
 
   /** Time without a leader after which all peers are tried. A removed replica never sees one. */
-  static final long ASK_OTHERS_MILLIS = 2000;
+  static final long TRY_ALL_PEERS_AFTER_MILLIS = 2000;
 
   private final MetadataGroup group;
   private final int self;
@@ -175,7 +175,8 @@ final class CommandSubmitter {
         return;
       }
       long leaderlessMillis = scheduler.nowMillis() - leaderSeenMillis;
-      boolean tryAnyPeer = group.isWithoutReplica() || leaderlessMillis >= ASK_OTHERS_MILLIS;
+      boolean tryAnyPeer =
+          group.isWithoutReplica() || leaderlessMillis >= TRY_ALL_PEERS_AFTER_MILLIS;
       int peer = tryAnyPeer ? liveness.nextConnected() : 0;
       int leader = peer != 0 ? peer : group.leader();
       if (leader != 0 && leader != self && !liveness.isSuspected(leader)) {

@@ -10,13 +10,13 @@ public final class Deadlines {
   static final long MAX_MILLIS = 300_000;
 
   /** Time reserved for the response to arrive before the client times out. */
-  private static final long MAX_WAY_BACK_MILLIS = 500;
+  private static final long MAX_RESPONSE_MARGIN_MILLIS = 500;
 
   private Deadlines() {}
 
   public static long millisFor(RequestContext context) {
-    long given = context.getDeadlineMillis();
-    long wanted = given <= 0 ? DEFAULT_MILLIS : Math.min(given, MAX_MILLIS);
-    return Math.max(1, wanted - Math.min(MAX_WAY_BACK_MILLIS, wanted / 10));
+    long requested = context.getDeadlineMillis();
+    long capped = requested <= 0 ? DEFAULT_MILLIS : Math.min(requested, MAX_MILLIS);
+    return Math.max(1, capped - Math.min(MAX_RESPONSE_MARGIN_MILLIS, capped / 10));
   }
 }

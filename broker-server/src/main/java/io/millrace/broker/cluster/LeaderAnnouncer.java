@@ -95,9 +95,9 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
   }
 
   private LeaderAnnouncement gainedOnly() {
-    LeaderAnnouncement.Builder some = LeaderAnnouncement.newBuilder().setBrokerId(self);
-    gained.forEach((key, term) -> some.addLed(LeaderDirectory.toMessage(key, term)));
-    return some.build();
+    LeaderAnnouncement.Builder announcement = LeaderAnnouncement.newBuilder().setBrokerId(self);
+    gained.forEach((key, term) -> announcement.addLed(LeaderDirectory.toMessage(key, term)));
+    return announcement.build();
   }
 
   private synchronized void repeatLater() {

@@ -57,7 +57,7 @@ public final class LeaderDirectory {
   private final Map<RaftGroupId, Entry> entries = new ConcurrentHashMap<>();
   private final TreeMap<RaftGroupId, Long> local = new TreeMap<>();
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
-  private Set<UUID> doomed = Set.of();
+  private Set<UUID> previouslyMissing = Set.of();
 
   public LeaderDirectory(int localBrokerId) {
     self = localBrokerId;
@@ -194,8 +194,9 @@ public final class LeaderDirectory {
     }
     entries
         .keySet()
-        .removeIf(key -> unknown.contains(key.topicId()) && doomed.contains(key.topicId()));
-    doomed = unknown;
+        .removeIf(
+            key -> unknown.contains(key.topicId()) && previouslyMissing.contains(key.topicId()));
+    previouslyMissing = unknown;
   }
 
   /** Returns the partitions that have a local replica and no known leader. */

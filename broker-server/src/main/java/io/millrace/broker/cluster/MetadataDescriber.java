@@ -42,7 +42,7 @@ final class MetadataDescriber {
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell
    * clients that a topic does not exist.
    */
-  private boolean hearsOfNewTopics() {
+  private boolean hasLeaderContact() {
     int leader = group.leader();
     return group.isFresh()
         || leader != 0
@@ -128,7 +128,7 @@ final class MetadataDescriber {
     return TopicInfo.newBuilder()
         .setName(name)
         .setError(
-            hearsOfNewTopics()
+            hasLeaderContact()
                 ? Errors.info(
                     ErrorCode.UNKNOWN_TOPIC,
                     CommandRejectedException.unknownTopic(name).getMessage())

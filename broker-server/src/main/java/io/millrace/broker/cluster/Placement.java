@@ -70,13 +70,13 @@ public final class Placement {
           "cannot place %s replicas on %s available and %s unavailable brokers"
               .formatted(replicas, brokers.size(), down.size()));
     }
-    int now = Math.min(replicas, brokers.size());
+    int available = Math.min(replicas, brokers.size());
     List<List<Integer>> placed = new ArrayList<>(partitions);
     for (int p = 0; p < partitions; p++) {
-      List<Integer> chosen = placeOne(now, brokers, load);
+      List<Integer> chosen = placeOne(available, brokers, load);
       down.stream()
           .sorted(Comparator.<Integer>comparingInt(load::replicas).thenComparing(b -> b))
-          .limit(replicas - now)
+          .limit(replicas - available)
           .forEach(chosen::add);
       load.add(chosen);
       placed.add(chosen);

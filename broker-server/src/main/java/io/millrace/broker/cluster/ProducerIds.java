@@ -73,7 +73,7 @@ public final class ProducerIds {
   }
 
   private void fetched(MetadataResult result) {
-    List<Runnable> answers = new ArrayList<>();
+    List<Runnable> completions = new ArrayList<>();
     boolean fetch;
     synchronized (this) {
       if (MetadataResults.isDone(result)) {
@@ -83,20 +83,20 @@ public final class ProducerIds {
         while (next < end && !waiting.isEmpty()) {
           CompletableFuture<Long> future = waiting.remove();
           long id = next++;
-          answers.add(() -> future.complete(id));
+          completions.add(() -> future.complete(id));
         }
       } else {
         MillraceException failure =
             new MillraceException(
                 ErrorCode.NO_METADATA_LEADER,
                 "failed to reserve producer ids: " + result.getErrorText());
-        waiting.forEach(future -> answers.add(() -> future.completeExceptionally(failure)));
+        waiting.forEach(future -> completions.add(() -> future.completeExceptionally(failure)));
         waiting.clear();
       }
       fetch = !waiting.isEmpty();
       fetching = fetch;
     }
-    answers.forEach(Runnable::run);
+    completions.forEach(Runnable::run);
     if (fetch) {
       fetchBlock();
     }

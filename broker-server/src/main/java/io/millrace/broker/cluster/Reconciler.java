@@ -121,7 +121,7 @@ public final class Reconciler {
     }
 
     /** Returns whether a removed replica of the partition may still occupy the directory. */
-    boolean hasEarlier(LocalBroker self) {
+    boolean hasPredecessor(LocalBroker self) {
       return topic.partition(id.partition()).removed().stream()
           .anyMatch(r -> r.isOn(self.id(), self.incarnation()));
     }
@@ -167,7 +167,7 @@ public final class Reconciler {
       quarantineUnknown(state, directories);
     }
     deleted.addAll(removed);
-    forgetOthers(targets, deleted, directories);
+    pruneState(targets, deleted, directories);
     if (!stopped) {
       reconciled = state;
     }
@@ -188,7 +188,7 @@ public final class Reconciler {
     List<Target> targets = new ArrayList<>();
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
-        ReplicaEntry replica = ownIn(topic.partitions().get(p));
+        ReplicaEntry replica = localReplicaOf(topic.partitions().get(p));
         if (replica != null) {
           targets.add(new Target(new ReplicaId(topic.id(), p, replica.idx()), topic, replica));
         }
@@ -201,7 +201,7 @@ public final class Reconciler {
    * Returns the replica of this data directory or, for error reporting, that of another
    * incarnation.
    */
-  private ReplicaEntry ownIn(PartitionEntry partition) {
+  private ReplicaEntry localReplicaOf(PartitionEntry partition) {
     ReplicaEntry found = partition.onBroker(self.id());
     for (ReplicaEntry replica : partition.replicas()) {
       if (replica.isOn(self.id(), self.incarnation())
@@ -229,7 +229,7 @@ public final class Reconciler {
     }
     try {
       DirectoryState directory = local.directory(id);
-      if (target.hasEarlier(self)) {
+      if (target.hasPredecessor(self)) {
         return; // Wait until the previous replica has been deleted.
       }
       if (directory == DirectoryState.FOREIGN) {
@@ -249,7 +249,8 @@ public final class Reconciler {
             }
             lost.add(id);
           }
-          markNotStarted(target, lostText(directory, target.topic().settings().getReplicas() == 1));
+          markNotStarted(
+              target, lossMessage(directory, target.topic().settings().getReplicas() == 1));
         }
       } else if (current && !reported.containsKey(id)) {
         if (directory == DirectoryState.PRESENT) {
@@ -313,12 +314,12 @@ public final class Reconciler {
     }
   }
 
-  private static String lostText(DirectoryState directory, boolean only) {
+  private static String lossMessage(DirectoryState directory, boolean onlyReplica) {
     return "its directory is "
         + (directory == DirectoryState.MISSING ? "missing" : "empty")
         + ": its data is lost, and so is its Raft hard state. Starting empty could lose"
         + " acknowledged records; "
-        + (only
+        + (onlyReplica
             ? "restore the directory, or run `topic delete`"
             : "it will be replaced once the other replicas elect a leader. If they have no"
                 + " majority, run `partition recover`");
@@ -474,7 +475,7 @@ public final class Reconciler {
             .noneMatch(r -> r.broker() == self.id() && r.idx() == id.idx());
   }
 
-  private void forgetOthers(
+  private void pruneState(
       List<Target> targets, Set<ReplicaId> deleted, Set<ReplicaId> directories) {
     Set<ReplicaId> relevant = new HashSet<>();
     targets.forEach(target -> relevant.add(target.id()));

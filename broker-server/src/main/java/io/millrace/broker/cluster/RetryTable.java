@@ -9,8 +9,8 @@ import java.util.TreeMap;
 /** Tracks failed reconciliation steps per replica, with exponential backoff. Thread-safe. */
 final class RetryTable {
 
-  static final long FIRST_PAUSE_MILLIS = 500;
-  static final long MAX_PAUSE_MILLIS = 30_000;
+  static final long INITIAL_BACKOFF_MILLIS = 500;
+  static final long MAX_BACKOFF_MILLIS = 30_000;
 
   private record Failure(int count, Backoff backoff, long retryAtMillis, String reason) {}
 
@@ -20,7 +20,7 @@ final class RetryTable {
     Failure before = failures.get(id);
     int count = before == null ? 1 : before.count() + 1;
     Backoff backoff =
-        before == null ? new Backoff(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS) : before.backoff();
+        before == null ? new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS) : before.backoff();
     failures.put(id, new Failure(count, backoff, nowMillis + backoff.nextMillis(), reason));
   }
 

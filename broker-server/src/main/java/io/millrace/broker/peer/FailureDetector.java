@@ -36,9 +36,9 @@ public final class FailureDetector implements AutoCloseable {
     /**
      * Sends a ping if the broker is connected.
      *
-     * @param seenLife process id in the latest ping from that broker, or 0
+     * @param seenEpoch process id in the latest ping from that broker, or 0
      */
-    void ping(int brokerId, long life, long sentNanos, long seenLife, long seenNanos);
+    void ping(int brokerId, long epoch, long sentNanos, long seenEpoch, long seenNanos);
 
     /** Reopens the connections to a broker. */
     void reconnect(int brokerId);
@@ -75,15 +75,15 @@ public final class FailureDetector implements AutoCloseable {
     long downNanos;
     long upNanos;
     volatile long heardNanos;
-    long seenLife; // From the peer's latest ping, or 0.
+    long seenEpoch; // From the peer's latest ping, or 0.
     long seenNanos;
-    boolean answered;
-    long answeredPingNanos; // Send time of the last acknowledged ping.
-    long provenNanos; // When the connections last worked or were opened.
+    boolean acknowledged;
+    long ackedPingNanos; // Send time of the last acknowledged ping.
+    long lastWorkingNanos; // When the connections last worked or were opened.
   }
 
   /** A random non-zero id that distinguishes this process from earlier runs. */
-  private final long life = 1 + ThreadLocalRandom.current().nextLong(Long.MAX_VALUE);
+  private final long epoch = 1 + ThreadLocalRandom.current().nextLong(Long.MAX_VALUE);
 
   private final Pinger pinger;
   private final LongSupplier nanoClock;
@@ -108,17 +108,17 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   /** Handles a ping and the acknowledgement that it carries. */
-  void pinged(int brokerId, long itsLife, long sentNanos, long seenLife, long seenNanos) {
+  void pinged(int brokerId, long peerEpoch, long sentNanos, long seenEpoch, long seenNanos) {
     heard(brokerId);
     Peer peer = peers.get(brokerId);
     synchronized (peer) {
-      if (itsLife != peer.seenLife || sentNanos - peer.seenNanos > 0) {
-        peer.seenLife = itsLife;
+      if (peerEpoch != peer.seenEpoch || sentNanos - peer.seenNanos > 0) {
+        peer.seenEpoch = peerEpoch;
         peer.seenNanos = sentNanos;
       }
     }
-    if (seenLife == life) {
-      answered(brokerId, seenNanos);
+    if (seenEpoch == epoch) {
+      acknowledged(brokerId, seenNanos);
     }
   }
 
@@ -127,8 +127,8 @@ public final class FailureDetector implements AutoCloseable {
     heard(brokerId);
     Peer peer = peers.get(brokerId);
     synchronized (peer) {
-      peer.provenNanos = peer.heardNanos;
-      become(brokerId, peer, State.UP, "");
+      peer.lastWorkingNanos = peer.heardNanos;
+      transition(brokerId, peer, State.UP, "");
     }
   }
 
@@ -137,7 +137,7 @@ public final class FailureDetector implements AutoCloseable {
     Peer peer = peers.get(brokerId);
     if (peer != null) {
       synchronized (peer) {
-        become(brokerId, peer, State.DOWN, "connection refused");
+        transition(brokerId, peer, State.DOWN, "connection refused");
       }
     }
   }
@@ -166,14 +166,14 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
-  private void answered(int brokerId, long sentNanos) {
+  private void acknowledged(int brokerId, long sentNanos) {
     Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer());
     synchronized (peer) {
-      if (!peer.answered || sentNanos - peer.answeredPingNanos > 0) {
-        peer.answered = true;
-        peer.answeredPingNanos = sentNanos;
-        if (sentNanos - peer.provenNanos > 0) {
-          peer.provenNanos = sentNanos; // Never move back before a reconnect.
+      if (!peer.acknowledged || sentNanos - peer.ackedPingNanos > 0) {
+        peer.acknowledged = true;
+        peer.ackedPingNanos = sentNanos;
+        if (sentNanos - peer.lastWorkingNanos > 0) {
+          peer.lastWorkingNanos = sentNanos; // Never move back before a reconnect.
         }
       }
     }
@@ -186,9 +186,9 @@ public final class FailureDetector implements AutoCloseable {
       return false;
     }
     synchronized (peer) {
-      long age = nanoClock.getAsLong() - peer.answeredPingNanos;
+      long age = nanoClock.getAsLong() - peer.ackedPingNanos;
       return peer.state == State.UP
-          && peer.answered
+          && peer.acknowledged
           && age < TimeUnit.MILLISECONDS.toNanos(CONTACT_MILLIS);
     }
   }
@@ -206,7 +206,7 @@ public final class FailureDetector implements AutoCloseable {
     peers.forEach(
         (brokerId, peer) -> {
           ping(brokerId, peer, now);
-          judge(brokerId, peer, now, paused);
+          updateState(brokerId, peer, now, paused);
           if (isStale(peer, now, paused)) {
             pinger.reconnect(brokerId);
           }
@@ -214,34 +214,34 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   private void ping(int brokerId, Peer peer, long now) {
-    long seenLife;
+    long seenEpoch;
     long seenNanos;
     synchronized (peer) {
-      seenLife = peer.seenLife;
+      seenEpoch = peer.seenEpoch;
       seenNanos = peer.seenNanos;
     }
-    pinger.ping(brokerId, life, now, seenLife, seenNanos);
+    pinger.ping(brokerId, epoch, now, seenEpoch, seenNanos);
   }
 
   /** Returns true once per {@link #STALE_MILLIS} without an acknowledged ping. */
   private boolean isStale(Peer peer, long now, boolean paused) {
     synchronized (peer) {
       if (peer.state == State.NEVER_SEEN || paused) {
-        peer.provenNanos = now;
+        peer.lastWorkingNanos = now;
       }
-      if (now - peer.provenNanos < TimeUnit.MILLISECONDS.toNanos(STALE_MILLIS)) {
+      if (now - peer.lastWorkingNanos < TimeUnit.MILLISECONDS.toNanos(STALE_MILLIS)) {
         return false;
       }
-      peer.provenNanos = now;
+      peer.lastWorkingNanos = now;
       return true;
     }
   }
 
-  private void judge(int brokerId, Peer peer, long now, boolean paused) {
+  private void updateState(int brokerId, Peer peer, long now, boolean paused) {
     synchronized (peer) {
       if (peer.state == State.DOWN) {
         if (peer.heardNanos - peer.downNanos > 0) {
-          become(brokerId, peer, State.UP, "");
+          transition(brokerId, peer, State.UP, "");
         }
         return;
       }
@@ -250,20 +250,20 @@ public final class FailureDetector implements AutoCloseable {
       }
       long silence = TimeUnit.NANOSECONDS.toMillis(now - peer.heardNanos);
       if (silence >= SILENCE_MILLIS) {
-        become(brokerId, peer, State.DOWN, "silent for " + silence + " ms");
+        transition(brokerId, peer, State.DOWN, "silent for " + silence + " ms");
       } else {
-        become(brokerId, peer, State.UP, "");
+        transition(brokerId, peer, State.UP, "");
       }
     }
   }
 
-  private void become(int brokerId, Peer peer, State wanted, String reason) {
+  private void transition(int brokerId, Peer peer, State next, String reason) {
     Listener target = listener;
-    if (target == null || peer.state == wanted) {
+    if (target == null || peer.state == next) {
       return;
     }
-    peer.state = wanted;
-    if (wanted == State.DOWN) {
+    peer.state = next;
+    if (next == State.DOWN) {
       peer.downNanos = nanoClock.getAsLong();
       LOG.warn("Broker {} appears to be down: {}", brokerId, reason);
       target.down(brokerId, reason);

@@ -29,7 +29,7 @@ final class KeepAlive {
   private final int brokerId;
   private final BooleanSupplier ready;
   private final LongSupplier responses;
-  private final Runnable ask;
+  private final Runnable probe;
   private final Runnable reopen;
   private long seenResponses;
   private int silentTicks;
@@ -40,11 +40,15 @@ final class KeepAlive {
    * @param responses counts the responses received on the connection
    */
   KeepAlive(
-      int brokerId, BooleanSupplier ready, LongSupplier responses, Runnable ask, Runnable reopen) {
+      int brokerId,
+      BooleanSupplier ready,
+      LongSupplier responses,
+      Runnable probe,
+      Runnable reopen) {
     this.brokerId = brokerId;
     this.ready = ready;
     this.responses = responses;
-    this.ask = ask;
+    this.probe = probe;
     this.reopen = reopen;
   }
 
@@ -59,7 +63,7 @@ final class KeepAlive {
       LOG.warn("No response from broker {}; reopening the data connection", brokerId);
       reopen.run();
     } else if (ready.getAsBoolean()) {
-      ask.run();
+      probe.run();
       silentTicks++;
     }
   }

@@ -58,7 +58,7 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   @Override
-  public String refusal(int brokerId, String incarnation) {
+  public String checkIncarnation(int brokerId, String incarnation) {
     Registration known = registrations.get(brokerId);
     if (known == null || known.incarnation().equals(incarnation)) {
       return null;

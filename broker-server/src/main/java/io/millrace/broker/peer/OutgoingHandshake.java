@@ -28,8 +28,8 @@ import java.util.function.Function;
 final class OutgoingHandshake {
 
   /** Sends a handshake request. */
-  interface Asker {
-    void ask(ApiKind kind, Message request, PeerNetwork.ResponseHandler handler);
+  interface Sender {
+    void send(ApiKind kind, Message request, PeerNetwork.ResponseHandler handler);
   }
 
   private static final int PROTOCOL_VERSION = 1;
@@ -70,74 +70,74 @@ final class OutgoingHandshake {
    * Starts the handshake.
    *
    * @param tlsOrNull if present, its certificate must identify the peer
-   * @param ended called once with an error message, or with null on success
+   * @param onComplete called once with an error message, or with null on success
    */
-  void begin(SslHandler tlsOrNull, Asker asker, Consumer<String> ended) {
+  void begin(SslHandler tlsOrNull, Sender sender, Consumer<String> onComplete) {
     if (tlsOrNull == null) {
-      exchange(asker, ended);
+      exchange(sender, onComplete);
       return;
     }
     tlsOrNull
         .handshakeFuture()
         .addListener(
             done -> {
-              String refusal = tlsRefusal(tlsOrNull, done.cause());
-              if (refusal == null) {
-                exchange(asker, ended);
+              String error = checkTls(tlsOrNull, done.cause());
+              if (error == null) {
+                exchange(sender, onComplete);
               } else {
-                ended.accept(refusal);
+                onComplete.accept(error);
               }
             });
   }
 
-  private String tlsRefusal(SslHandler tls, Throwable failureOrNull) {
+  private String checkTls(SslHandler tls, Throwable failureOrNull) {
     return failureOrNull == null
         ? PeerTls.checkName(PeerTls.peerNames(tls), brokerId)
         : "TLS handshake failed (%s); check peer.tls.* on both brokers"
             .formatted(PeerTls.rootCause(failureOrNull));
   }
 
-  private void exchange(Asker asker, Consumer<String> ended) {
-    asker.ask(
+  private void exchange(Sender sender, Consumer<String> onComplete) {
+    sender.send(
         ApiKind.PEER_HELLO,
         hello,
-        answer(
-            frame -> challenged(frame.header(PeerHelloResponse.parser())),
-            refusal -> {
-              if (refusal == null) {
-                prove(asker, ended);
+        handler(
+            frame -> onHelloResponse(frame.header(PeerHelloResponse.parser())),
+            error -> {
+              if (error == null) {
+                prove(sender, onComplete);
               } else {
-                ended.accept(refusal);
+                onComplete.accept(error);
               }
             }));
   }
 
-  private void prove(Asker asker, Consumer<String> ended) {
-    asker.ask(
+  private void prove(Sender sender, Consumer<String> onComplete) {
+    sender.send(
         ApiKind.PEER_PROOF,
         proof(),
-        answer(frame -> proven(frame.header(PeerProofResponse.parser())), ended));
+        handler(frame -> onProofResponse(frame.header(PeerProofResponse.parser())), onComplete));
   }
 
-  private static PeerNetwork.ResponseHandler answer(
-      Function<Frame, String> check, Consumer<String> ended) {
+  private static PeerNetwork.ResponseHandler handler(
+      Function<Frame, String> check, Consumer<String> onComplete) {
     return new PeerNetwork.ResponseHandler() {
       @Override
       public void onResponse(Frame frame) {
-        String refusal;
+        String error;
         try {
-          refusal = check.apply(frame);
+          error = check.apply(frame);
         } catch (MalformedFrameException e) {
-          refusal = "malformed handshake response: " + e.getMessage();
+          error = "malformed handshake response: " + e.getMessage();
         } finally {
           frame.release();
         }
-        ended.accept(refusal);
+        onComplete.accept(error);
       }
 
       @Override
       public void onFailure(PeerRequestException failure) {
-        ended.accept(failure.getMessage());
+        onComplete.accept(failure.getMessage());
       }
     };
   }
@@ -147,18 +147,18 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_HELLO. */
-  String challenged(PeerHelloResponse answer) {
-    if (answer.getContext().hasError()) {
-      return error(answer.getContext());
+  String onHelloResponse(PeerHelloResponse response) {
+    if (response.getContext().hasError()) {
+      return error(response.getContext());
     }
-    if (answer.getBrokerId() != brokerId) {
+    if (response.getBrokerId() != brokerId) {
       return "found broker %s at the address of broker %s; correct cluster.brokers"
-          .formatted(answer.getBrokerId(), brokerId);
+          .formatted(response.getBrokerId(), brokerId);
     }
-    if (answer.getNonce().size() != ClusterSecret.BYTES) {
-      return "its nonce has " + answer.getNonce().size() + " bytes, not " + ClusterSecret.BYTES;
+    if (response.getNonce().size() != ClusterSecret.BYTES) {
+      return "its nonce has " + response.getNonce().size() + " bytes, not " + ClusterSecret.BYTES;
     }
-    transcript = new PeerTranscript(hello, brokerId, answer);
+    transcript = new PeerTranscript(hello, brokerId, response);
     return null;
   }
 
@@ -169,17 +169,17 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_PROOF. */
-  String proven(PeerProofResponse answer) {
-    if (answer.getContext().hasError()) {
-      return error(answer.getContext());
+  String onProofResponse(PeerProofResponse response) {
+    if (response.getContext().hasError()) {
+      return error(response.getContext());
     }
-    if (!transcript.isAcceptorProof(answer.getProof().toByteArray(), secret)) {
+    if (!transcript.isAcceptorProof(response.getProof().toByteArray(), secret)) {
       return "it does not know the secret of this cluster; give all brokers the same"
           + " cluster.secret.file";
     }
     // Checked last. If the local knowledge is stale, the peer has now learned this broker's address
     // and will connect with its newer registration.
-    return check.refusal(brokerId, transcript.response().getIncarnation());
+    return check.checkIncarnation(brokerId, transcript.response().getIncarnation());
   }
 
   private static String error(ResponseContext context) {

@@ -52,8 +52,8 @@ final class PeerConnection {
   private static final int CONNECT_TIMEOUT_MILLIS = 1000;
   private static final int HANDSHAKE_TIMEOUT_MILLIS = 2000;
   private static final int HANDSHAKE_FRAME_BYTES = 4 * 1024;
-  private static final int FIRST_PAUSE_MILLIS = 20;
-  private static final int MAX_PAUSE_MILLIS = 500;
+  private static final int INITIAL_BACKOFF_MILLIS = 20;
+  private static final int MAX_BACKOFF_MILLIS = 500;
 
   /** The first TLS handshake of a JVM can take seconds, and the peer logs an aborted one. */
   private static final int TLS_TIMEOUT_MILLIS = 10_000;
@@ -82,14 +82,14 @@ final class PeerConnection {
 
   private final Context shared;
   private final int brokerId;
-  private final PeerChannel kindOfChannel;
+  private final PeerChannel channelType;
   private final EventLoop eventLoop;
   private final IntConsumer onReady;
   private final AtomicInteger correlations = new AtomicInteger();
   private final Map<Integer, InFlight> inFlight = new ConcurrentHashMap<>();
   private volatile State state = State.DISCONNECTED;
   private volatile Channel channel;
-  private final Backoff backoff = new Backoff(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
+  private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private int failedAttempts;
   private long responses; // Event loop only.
   private volatile String lastFailure = "";
@@ -107,20 +107,20 @@ final class PeerConnection {
   PeerConnection(
       Context shared,
       int brokerId,
-      PeerChannel kindOfChannel,
+      PeerChannel channelType,
       EventLoop eventLoop,
       IntConsumer onReady) {
     this.shared = shared;
     this.brokerId = brokerId;
-    this.kindOfChannel = kindOfChannel;
+    this.channelType = channelType;
     this.eventLoop = eventLoop;
     this.onReady = onReady;
   }
 
   void start() {
     eventLoop.execute(this::connect);
-    if (kindOfChannel == PeerChannel.PEER_DATA) {
-      Runnable probe = () -> tell(ApiKind.RAFT, KeepAlive.PROBE);
+    if (channelType == PeerChannel.PEER_DATA) {
+      Runnable probe = () -> sendOneWay(ApiKind.RAFT, KeepAlive.PROBE);
       var keepAlive = new KeepAlive(brokerId, this::isReady, () -> responses, probe, this::reopen);
       eventLoop.scheduleWithFixedDelay(
           keepAlive::tick, KeepAlive.TICK_MILLIS, KeepAlive.TICK_MILLIS, TimeUnit.MILLISECONDS);
@@ -143,9 +143,9 @@ final class PeerConnection {
 
   /** Closes the channel, which fails in-flight requests and triggers a reconnect. */
   void reopen() {
-    Channel useless = channel;
-    if (state == State.READY && useless != null) {
-      useless.close();
+    Channel current = channel;
+    if (state == State.READY && current != null) {
+      current.close();
     }
   }
 
@@ -162,7 +162,7 @@ final class PeerConnection {
   }
 
   /** Sends a best-effort message and ignores any response. */
-  void tell(ApiKind kind, Message header) {
+  void sendOneWay(ApiKind kind, Message header) {
     Channel target = channel;
     if (state == State.READY && target != null && !shared.faults().dropsTo(brokerId)) {
       target.writeAndFlush(
@@ -237,9 +237,9 @@ final class PeerConnection {
     }
   }
 
-  private void failAll(String why) {
+  private void failAll(String reason) {
     for (Integer correlation : inFlight.keySet()) {
-      fail(correlation, PeerRequestException.lost(why));
+      fail(correlation, PeerRequestException.lost(reason));
     }
   }
 
@@ -279,7 +279,8 @@ final class PeerConnection {
             (ChannelFuture connected) -> {
               if (!connected.isSuccess()) {
                 transitionTo(State.DISCONNECTED, "connect failed");
-                if (kindOfChannel == PeerChannel.PEER_CONTROL && isRefusal(connected.cause())) {
+                if (channelType == PeerChannel.PEER_CONTROL
+                    && isConnectionRefused(connected.cause())) {
                   shared.detector().refused(brokerId);
                 }
                 failedAttempts++;
@@ -295,7 +296,7 @@ final class PeerConnection {
   /**
    * Netty reports a timeout as a ConnectException too, but it does not prove that the peer is down.
    */
-  private static boolean isRefusal(Throwable cause) {
+  private static boolean isConnectionRefused(Throwable cause) {
     return cause instanceof ConnectException && !(cause instanceof ConnectTimeoutException);
   }
 
@@ -304,28 +305,24 @@ final class PeerConnection {
     transitionTo(State.HANDSHAKING, opened.remoteAddress().toString());
     long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(HANDSHAKE_TIMEOUT_MILLIS);
     new OutgoingHandshake(
-            shared.identity(),
-            brokerId,
-            kindOfChannel,
-            shared.credentials().secret(),
-            shared.check())
+            shared.identity(), brokerId, channelType, shared.credentials().secret(), shared.check())
         .begin(
             opened.pipeline().get(SslHandler.class),
             (kind, request, handler) -> write(opened, kind, request, null, timeoutNanos, handler),
-            refusal -> {
-              if (refusal == null) {
+            error -> {
+              if (error == null) {
                 ready(opened);
               } else {
-                noteFailure(refusal);
+                recordFailure(error);
                 opened.close();
               }
             });
   }
 
   /** Keeps only the first failure of an attempt, which is the root cause. */
-  private void noteFailure(String why) {
+  private void recordFailure(String reason) {
     if (lastFailure.isEmpty()) {
-      lastFailure = why;
+      lastFailure = reason;
     }
   }
 
@@ -334,15 +331,15 @@ final class PeerConnection {
     lastFailure = "";
     loggedFailures.clear();
     transitionTo(State.READY, "handshake done");
-    if (kindOfChannel == PeerChannel.PEER_CONTROL) {
+    if (channelType == PeerChannel.PEER_CONTROL) {
       LOG.info("Connected to broker {} at {}", brokerId, opened.remoteAddress());
       shared.detector().connected(brokerId);
     }
     onReady.accept(brokerId);
   }
 
-  private void disconnected(Channel gone) {
-    if (channel != gone) {
+  private void disconnected(Channel closed) {
+    if (channel != closed) {
       return;
     }
     channel = null;
@@ -351,7 +348,7 @@ final class PeerConnection {
       boolean wasReady = state == State.READY;
       if (!wasReady) {
         failedAttempts++;
-      } else if (kindOfChannel == PeerChannel.PEER_CONTROL) {
+      } else if (channelType == PeerChannel.PEER_CONTROL) {
         LOG.warn("Lost the connection to broker {}", brokerId);
       }
       transitionTo(State.DISCONNECTED, "connection lost");
@@ -362,19 +359,24 @@ final class PeerConnection {
   private void retryLater(String reason) {
     long delay = backoff.nextMillis();
     // Early failures are normal when brokers start together.
-    if (delay == MAX_PAUSE_MILLIS && !reason.isEmpty() && loggedFailures.add(reason)) {
-      LOG.info("Broker {} ({}) is not reachable: {}", brokerId, kindOfChannel, reason);
+    if (delay == MAX_BACKOFF_MILLIS && !reason.isEmpty() && loggedFailures.add(reason)) {
+      LOG.info("Broker {} ({}) is not reachable: {}", brokerId, channelType, reason);
     }
     eventLoop.schedule(this::connect, delay, TimeUnit.MILLISECONDS);
   }
 
-  private void transitionTo(State next, String why) {
+  private void transitionTo(State next, String reason) {
     if (state == State.CLOSED) {
       return;
     }
     if (LOG.isDebugEnabled()) {
       LOG.debug(
-          "Connection to broker {} ({}): {} -> {} ({})", brokerId, kindOfChannel, state, next, why);
+          "Connection to broker {} ({}): {} -> {} ({})",
+          brokerId,
+          channelType,
+          state,
+          next,
+          reason);
     }
     state = next;
   }
@@ -427,7 +429,7 @@ final class PeerConnection {
     @Override
     public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
       FatalErrorHandler.reportIfError(cause);
-      noteFailure(PeerTls.rootCause(cause));
+      recordFailure(PeerTls.rootCause(cause));
       context.close();
     }
   }

@@ -25,13 +25,13 @@ import java.util.function.LongSupplier;
  */
 public final class PeerFaultHandler extends ChannelDuplexHandler {
 
-  private record Late(Object message, ChannelPromise promiseOrNull, long dueNanos) {}
+  private record Delayed(Object message, ChannelPromise promiseOrNull, long dueNanos) {}
 
   private final NetworkFaults faults;
   private final IntSupplier peer;
   private final LongSupplier nanoClock;
-  private final Line arriving = new Line(false);
-  private final Line leaving = new Line(true);
+  private final DelayedMessages incoming = new DelayedMessages(false);
+  private final DelayedMessages outgoing = new DelayedMessages(true);
 
   /** The unverified broker id from PEER_HELLO, or 0. */
   private int namedPeer;
@@ -53,37 +53,37 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
 
   @Override
   public void channelRead(ChannelHandlerContext ctx, Object message) {
-    if (arriving.isEmpty() && !faults.isActive()) {
+    if (incoming.isEmpty() && !faults.isActive()) {
       ctx.fireChannelRead(message);
       return;
     }
-    noteHello(message);
+    identifyPeer(message);
     int from = peerId();
     if (from != 0 && faults.dropsFrom(from)) {
       ReferenceCountUtil.release(message);
       return;
     }
     long delayNanos = from == 0 ? 0 : faults.delayNanosFrom(from);
-    if (delayNanos == 0 && arriving.isEmpty()) {
+    if (delayNanos == 0 && incoming.isEmpty()) {
       ctx.fireChannelRead(message);
     } else {
-      arriving.add(ctx, message, null, delayNanos);
+      incoming.add(ctx, message, null, delayNanos);
     }
   }
 
   @Override
   public void write(ChannelHandlerContext ctx, Object message, ChannelPromise promise) {
-    int to = leaving.isEmpty() && !faults.isActive() ? 0 : peerId();
+    int to = outgoing.isEmpty() && !faults.isActive() ? 0 : peerId();
     long delayNanos = to == 0 ? 0 : faults.delayNanosTo(to);
-    if (delayNanos == 0 && leaving.isEmpty()) {
+    if (delayNanos == 0 && outgoing.isEmpty()) {
       ctx.write(message, promise);
     } else {
-      leaving.add(ctx, message, promise, delayNanos);
+      outgoing.add(ctx, message, promise, delayNanos);
     }
   }
 
   /** Identifies the peer early, so that faults also apply to the handshake. */
-  private void noteHello(Object message) {
+  private void identifyPeer(Object message) {
     if (namedPeer == 0
         && message instanceof Frame frame
         && frame.kind() == ApiKind.PEER_HELLO
@@ -113,42 +113,42 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
   }
 
   private void discardAll() {
-    arriving.discard();
-    leaving.discard();
+    incoming.discard();
+    outgoing.discard();
   }
 
   /** The delayed messages in one direction, in FIFO order. */
-  private final class Line {
+  private final class DelayedMessages {
 
-    private final boolean outward;
-    private final Queue<Late> late = new ArrayDeque<>();
+    private final boolean outbound;
+    private final Queue<Delayed> queue = new ArrayDeque<>();
     private long lastDueNanos;
     private boolean scheduled;
 
-    Line(boolean outward) {
-      this.outward = outward;
+    DelayedMessages(boolean outbound) {
+      this.outbound = outbound;
     }
 
     boolean isEmpty() {
-      return late.isEmpty();
+      return queue.isEmpty();
     }
 
     void add(
         ChannelHandlerContext ctx, Object message, ChannelPromise promiseOrNull, long delayNanos) {
       long due = nanoClock.getAsLong() + delayNanos;
-      if (!late.isEmpty() && due - lastDueNanos < 0) {
+      if (!queue.isEmpty() && due - lastDueNanos < 0) {
         due = lastDueNanos;
       }
       lastDueNanos = due;
-      late.add(new Late(message, promiseOrNull, due));
+      queue.add(new Delayed(message, promiseOrNull, due));
       scheduleNext(ctx);
     }
 
     private void scheduleNext(ChannelHandlerContext ctx) {
-      if (scheduled || late.isEmpty()) {
+      if (scheduled || queue.isEmpty()) {
         return;
       }
-      long waitNanos = Math.max(0, late.peek().dueNanos() - nanoClock.getAsLong());
+      long waitNanos = Math.max(0, queue.peek().dueNanos() - nanoClock.getAsLong());
       try {
         ctx.executor().schedule(() -> deliverDue(ctx), waitNanos, TimeUnit.NANOSECONDS);
         scheduled = true;
@@ -169,16 +169,16 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
       }
       scheduled = false;
       boolean delivered = false;
-      while (!late.isEmpty() && late.peek().dueNanos() - nanoClock.getAsLong() <= 0) {
-        Late next = late.poll();
+      while (!queue.isEmpty() && queue.peek().dueNanos() - nanoClock.getAsLong() <= 0) {
+        Delayed next = queue.poll();
         delivered = true;
-        if (outward) {
+        if (outbound) {
           ctx.write(next.message(), next.promiseOrNull());
         } else {
           ctx.fireChannelRead(next.message());
         }
       }
-      if (delivered && outward) {
+      if (delivered && outbound) {
         ctx.flush();
       } else if (delivered) {
         ctx.fireChannelReadComplete();
@@ -187,7 +187,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     }
 
     void discard() {
-      for (Late next = late.poll(); next != null; next = late.poll()) {
+      for (Delayed next = queue.poll(); next != null; next = queue.poll()) {
         ReferenceCountUtil.release(next.message());
         if (next.promiseOrNull() != null) {
           next.promiseOrNull().tryFailure(new ClosedChannelException());

@@ -61,7 +61,7 @@ public final class PeerNetwork implements AutoCloseable {
   @FunctionalInterface
   public interface PeerCheck {
     /** Returns the reason for rejecting the peer, or null. */
-    String refusal(int brokerId, String incarnation);
+    String checkIncarnation(int brokerId, String incarnation);
   }
 
   /**
@@ -273,20 +273,20 @@ public final class PeerNetwork implements AutoCloseable {
 
   private final class Pinger implements FailureDetector.Pinger {
     @Override
-    public void ping(int brokerId, long life, long sentNanos, long seenLife, long seenNanos) {
+    public void ping(int brokerId, long epoch, long sentNanos, long seenEpoch, long seenNanos) {
       Peer peer = peers.get(brokerId);
       if (peer != null) {
         PeerPingRequest ping =
             PeerPingRequest.newBuilder()
-                .setProcessEpoch(life)
+                .setProcessEpoch(epoch)
                 .setSentNanos(sentNanos)
-                .setSeenProcessEpoch(seenLife)
+                .setSeenProcessEpoch(seenEpoch)
                 .setSeenNanos(seenNanos)
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
                 .setClockMillis(clock.ownMillis())
                 .build();
-        peer.control().tell(ApiKind.PEER_PING, ping);
+        peer.control().sendOneWay(ApiKind.PEER_PING, ping);
       }
     }
 

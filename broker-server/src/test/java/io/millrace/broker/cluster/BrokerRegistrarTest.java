@@ -88,7 +88,7 @@ class BrokerRegistrarTest {
     cluster.scheduler.advance(100);
     assertThat(registrar.isCaughtUp()).isFalse();
     cluster.link = FakeCluster.Link.UP;
-    cluster.scheduler.advance(BrokerRegistrar.MAX_PAUSE_MILLIS);
+    cluster.scheduler.advance(BrokerRegistrar.MAX_BACKOFF_MILLIS);
     assertThat(registrar.isCaughtUp()).isTrue();
   }
 

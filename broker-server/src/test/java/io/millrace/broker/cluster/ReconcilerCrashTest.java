@@ -52,7 +52,7 @@ class ReconcilerCrashTest {
         } catch (InterruptedException e) {
           throw new AssertionError(e);
         }
-        clock.advance(RetryTable.MAX_PAUSE_MILLIS);
+        clock.advance(RetryTable.MAX_BACKOFF_MILLIS);
       }
     }
   }

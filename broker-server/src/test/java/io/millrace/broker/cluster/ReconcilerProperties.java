@@ -139,7 +139,7 @@ class ReconcilerProperties {
       for (int i = 0; i < 6; i++) {
         metadata.catchUp();
         pass();
-        clock.advance(RetryTable.MAX_PAUSE_MILLIS);
+        clock.advance(RetryTable.MAX_BACKOFF_MILLIS);
       }
     }
 

@@ -127,7 +127,7 @@ class ReconcilerTest {
     metadata.available = true;
     pass();
     assertThat(metadata.submitted).hasSize(before);
-    clock.advance(RetryTable.FIRST_PAUSE_MILLIS);
+    clock.advance(RetryTable.INITIAL_BACKOFF_MILLIS);
     pass();
     pass();
     assertThat(replicas.running()).containsExactly(REPLICA);
@@ -371,7 +371,7 @@ class ReconcilerTest {
     assertThat(replicas.hasData(REPLICA)).isTrue();
     assertThat(reconciler.problems().get(REPLICA)).contains("another replica");
     replicas.wipe(REPLICA);
-    clock.advance(RetryTable.FIRST_PAUSE_MILLIS);
+    clock.advance(RetryTable.INITIAL_BACKOFF_MILLIS);
     pass();
     pass();
     assertThat(reconciler.problems()).isEmpty();
@@ -521,7 +521,7 @@ class ReconcilerTest {
     pass();
     assertThat(replicas.directories()).isEmpty();
     metadata.available = true;
-    clock.advance(RetryTable.FIRST_PAUSE_MILLIS);
+    clock.advance(RetryTable.INITIAL_BACKOFF_MILLIS);
     pass();
     pass();
     pass();
@@ -585,7 +585,7 @@ class ReconcilerTest {
 
     replicas.empty(REPLICA); // The directory is now listed with idx 0.
     for (int i = 0; i < 5; i++) {
-      clock.advance(RetryTable.FIRST_PAUSE_MILLIS);
+      clock.advance(RetryTable.INITIAL_BACKOFF_MILLIS);
       pass();
     }
     assertThat(replicas.running()).containsExactly(successor);

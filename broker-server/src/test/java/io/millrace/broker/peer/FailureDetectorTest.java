@@ -19,7 +19,7 @@ class FailureDetectorTest {
       (int) (FailureDetector.SILENCE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
 
   private final List<String> events = new ArrayList<>();
-  private final Set<Integer> answering = new HashSet<>();
+  private final Set<Integer> responding = new HashSet<>();
   private final List<Integer> pinged = new ArrayList<>();
   private final List<Integer> reconnected = new ArrayList<>();
   private final Map<Integer, List<Long>> lastSeen = new HashMap<>();
@@ -61,7 +61,7 @@ class FailureDetectorTest {
     pinged.add(brokerId);
     ownLife = life;
     lastSeen.put(brokerId, List.of(seenLife, seenNanos));
-    if (answering.contains(brokerId)) {
+    if (responding.contains(brokerId)) {
       detector.heard(brokerId);
     }
   }
@@ -79,7 +79,7 @@ class FailureDetectorTest {
 
   private void connected(int... brokers) {
     for (int broker : brokers) {
-      answering.add(broker);
+      responding.add(broker);
       detector.connected(broker);
       assertThat(events).endsWith("up " + broker);
     }
@@ -131,7 +131,7 @@ class FailureDetectorTest {
     connected(2, 3);
     events.clear();
     ticks(5);
-    answering.remove(2);
+    responding.remove(2);
     ticks(SILENT_TICKS - 1);
     assertThat(events).isEmpty();
     ticks(30);
@@ -142,7 +142,7 @@ class FailureDetectorTest {
   void anyMessageProvesLiveness() {
     connected(2);
     events.clear();
-    answering.remove(2);
+    responding.remove(2);
     for (int i = 0; i < 50; i++) {
       ticks(SILENT_TICKS - 1);
       detector.heard(2);
@@ -154,9 +154,9 @@ class FailureDetectorTest {
   void aSilentBrokerThatIsHeardAgainIsUp() {
     connected(2);
     events.clear();
-    answering.remove(2);
+    responding.remove(2);
     ticks(20);
-    answering.add(2);
+    responding.add(2);
     ticks(2);
     assertThat(events).containsExactly("down 2: silent for 800 ms", "up 2");
   }
@@ -168,7 +168,7 @@ class FailureDetectorTest {
     ticks(3);
     detector.refused(2);
     detector.refused(2);
-    answering.remove(2);
+    responding.remove(2);
     ticks(5); // A message from before the failure does not count.
     assertThat(events).containsExactly("down 2: connection refused");
     passMillis(30);
@@ -185,12 +185,12 @@ class FailureDetectorTest {
     assertThat(detector.upMillis(2)).isZero();
     ticks(30);
     assertThat(detector.upMillis(2)).isEqualTo(30 * FailureDetector.PING_INTERVAL_MILLIS);
-    answering.remove(2);
+    responding.remove(2);
     ticks(10);
     assertThat(events).last().asString().startsWith("down 2");
     assertThat(detector.upMillis(2)).isEqualTo(-1);
     assertThat(detector.isDown(2)).isTrue();
-    answering.add(2);
+    responding.add(2);
     ticks(10);
     assertThat(events).last().isEqualTo("up 2");
     assertThat(detector.upMillis(2)).isBetween(1L, 10 * FailureDetector.PING_INTERVAL_MILLIS);
@@ -211,11 +211,11 @@ class FailureDetectorTest {
     connected(2, 3);
     events.clear();
     ticks(5);
-    answering.clear();
+    responding.clear();
     passMillis(60_000);
     ticks(SILENT_TICKS);
     assertThat(events).isEmpty();
-    answering.add(2);
+    responding.add(2);
     ticks(5);
     assertThat(events).containsExactly("down 3: silent for 800 ms");
   }
@@ -224,7 +224,7 @@ class FailureDetectorTest {
   void aPauseBringsNoDeadBrokerBack() {
     connected(2);
     events.clear();
-    answering.clear();
+    responding.clear();
     ticks(10);
     passMillis(60_000);
     ticks(3);
@@ -235,7 +235,7 @@ class FailureDetectorTest {
   void reportsNothingAfterClose() {
     connected(2);
     events.clear();
-    answering.clear();
+    responding.clear();
     detector.close();
     ticks(20);
     detector.refused(2);

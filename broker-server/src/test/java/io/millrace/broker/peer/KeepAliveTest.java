@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 class KeepAliveTest {
 
   private boolean ready = true;
-  private boolean answers = true;
+  private boolean responds = true;
   private long responses;
   private int asked;
   private int reopened;
@@ -17,7 +17,7 @@ class KeepAliveTest {
   private void ask() {
 
     asked++;
-    if (answers) {
+    if (responds) {
       responses++;
     }
   }
@@ -38,7 +38,7 @@ class KeepAliveTest {
   @Test
   void reopensASilentConnection() {
     ticks(5);
-    answers = false;
+    responds = false;
     ticks(KeepAlive.SILENT_TICKS);
     assertThat(reopened).isZero();
     ticks(1);
@@ -52,7 +52,7 @@ class KeepAliveTest {
   /** On a busy connection, append responses can delay the probe's response. */
   @Test
   void anyResponseCounts() {
-    answers = false;
+    responds = false;
     for (int i = 0; i < 10; i++) {
       ticks(KeepAlive.SILENT_TICKS);
       responses++;
@@ -62,7 +62,7 @@ class KeepAliveTest {
 
   @Test
   void doesNotProbeWhileDisconnected() {
-    answers = false;
+    responds = false;
     ticks(KeepAlive.SILENT_TICKS);
     ready = false;
     ticks(10);

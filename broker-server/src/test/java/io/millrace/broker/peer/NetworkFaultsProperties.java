@@ -57,9 +57,8 @@ class NetworkFaultsProperties {
   }
 
   private static void assertThatIsLate(long delayNanos, Flow flow) {
-    long least = TimeUnit.MILLISECONDS.toNanos(flow.latencyMillis());
-    assertThat(delayNanos)
-        .isBetween(least, least + TimeUnit.MILLISECONDS.toNanos(flow.jitterMillis()));
+    long min = TimeUnit.MILLISECONDS.toNanos(flow.latencyMillis());
+    assertThat(delayNanos).isBetween(min, min + TimeUnit.MILLISECONDS.toNanos(flow.jitterMillis()));
   }
 
   private static void assertThatIsSound(NetworkFaults faults, int peer) {

@@ -33,7 +33,7 @@ class PeerHandshakeTest {
           .setMaxVersion(1)
           .setNonce(nonce(1))
           .build();
-  private static final PeerHelloResponse ANSWER =
+  private static final PeerHelloResponse RESPONSE =
       PeerHelloResponse.newBuilder()
           .setBrokerId(1)
           .setIncarnation("one")
@@ -50,7 +50,7 @@ class PeerHandshakeTest {
   /** Brokers of two versions must agree; computed with another implementation of HMAC-SHA256. */
   @Test
   void goldenProofs() {
-    PeerTranscript transcript = new PeerTranscript(HELLO, 1, ANSWER);
+    PeerTranscript transcript = new PeerTranscript(HELLO, 1, RESPONSE);
     assertThat(HexFormat.of().formatHex(transcript.initiatorProof(SECRET)))
         .isEqualTo("35bf647f499ad6d7844a60cd15e9665ea61fb4f4bc6839826e8ef667ce865971");
     assertThat(HexFormat.of().formatHex(transcript.acceptorProof(SECRET)))
@@ -61,24 +61,24 @@ class PeerHandshakeTest {
   void everythingThatWasSaidIsInTheProofs() {
     List<PeerTranscript> transcripts =
         List.of(
-            new PeerTranscript(HELLO, 1, ANSWER),
-            new PeerTranscript(HELLO, 3, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setClusterId("sho").build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setBrokerId(3).build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setIncarnation("too").build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setHost("hos").build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setPort(8).build(), 1, ANSWER),
+            new PeerTranscript(HELLO, 1, RESPONSE),
+            new PeerTranscript(HELLO, 3, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setClusterId("sho").build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setBrokerId(3).build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setIncarnation("too").build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setHost("hos").build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setPort(8).build(), 1, RESPONSE),
             new PeerTranscript(
-                HELLO.toBuilder().setChannel(PeerChannel.PEER_CONTROL).build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setMinVersion(0).build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setMaxVersion(2).build(), 1, ANSWER),
-            new PeerTranscript(HELLO.toBuilder().setNonce(nonce(3)).build(), 1, ANSWER),
-            new PeerTranscript(HELLO, 1, ANSWER.toBuilder().setIncarnation("on").build()),
-            new PeerTranscript(HELLO, 1, ANSWER.toBuilder().setVersion(2).build()),
-            new PeerTranscript(HELLO, 1, ANSWER.toBuilder().setNonce(nonce(4)).build()),
+                HELLO.toBuilder().setChannel(PeerChannel.PEER_CONTROL).build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setMinVersion(0).build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setMaxVersion(2).build(), 1, RESPONSE),
+            new PeerTranscript(HELLO.toBuilder().setNonce(nonce(3)).build(), 1, RESPONSE),
+            new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setIncarnation("on").build()),
+            new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setVersion(2).build()),
+            new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setNonce(nonce(4)).build()),
             // The same letters, cut elsewhere.
             new PeerTranscript(
-                HELLO.toBuilder().setIncarnation("twoh").setHost("ost").build(), 1, ANSWER));
+                HELLO.toBuilder().setIncarnation("twoh").setHost("ost").build(), 1, RESPONSE));
     Set<String> proofs = new HashSet<>();
     for (PeerTranscript transcript : transcripts) {
       proofs.add(HexFormat.of().formatHex(transcript.initiatorProof(SECRET)));
@@ -89,7 +89,7 @@ class PeerHandshakeTest {
 
   @Test
   void aProofIsOfItsDirectionAndItsSecret() {
-    PeerTranscript transcript = new PeerTranscript(HELLO, 1, ANSWER);
+    PeerTranscript transcript = new PeerTranscript(HELLO, 1, RESPONSE);
     byte[] initiator = transcript.initiatorProof(SECRET);
     byte[] acceptor = transcript.acceptorProof(SECRET);
     assertThat(transcript.isInitiatorProof(initiator, SECRET)).isTrue();
@@ -121,37 +121,37 @@ class PeerHandshakeTest {
   @Test
   void theOneWhoCallsAsksForAProofToo() {
     OutgoingHandshake handshake = handshake((broker, incarnation) -> null);
-    assertThat(handshake.challenged(ANSWER)).isNull();
-    PeerTranscript transcript = new PeerTranscript(handshake.hello(), 1, ANSWER);
+    assertThat(handshake.onHelloResponse(RESPONSE)).isNull();
+    PeerTranscript transcript = new PeerTranscript(handshake.hello(), 1, RESPONSE);
     assertThat(transcript.isInitiatorProof(handshake.proof().getProof().toByteArray(), SECRET))
         .isTrue();
     String refusal =
         "it does not know the secret of this cluster; give all brokers the same"
             + " cluster.secret.file";
-    assertThat(handshake.proven(proof(new byte[ClusterSecret.BYTES]))).isEqualTo(refusal);
+    assertThat(handshake.onProofResponse(proof(new byte[ClusterSecret.BYTES]))).isEqualTo(refusal);
     // Sent back: what this broker itself has shown.
-    assertThat(handshake.proven(proof(handshake.proof().getProof().toByteArray())))
+    assertThat(handshake.onProofResponse(proof(handshake.proof().getProof().toByteArray())))
         .isEqualTo(refusal);
-    assertThat(handshake.proven(proof(transcript.acceptorProof(ClusterSecret.random()))))
+    assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(ClusterSecret.random()))))
         .isEqualTo(refusal);
-    assertThat(handshake.proven(proof(transcript.acceptorProof(SECRET)))).isNull();
+    assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(SECRET)))).isNull();
   }
 
   @Test
   void theOneWhoCallsIsTalkedToByTheRightBrokerOnly() {
     assertThat(
             handshake((broker, incarnation) -> null)
-                .challenged(ANSWER.toBuilder().setBrokerId(3).build()))
+                .onHelloResponse(RESPONSE.toBuilder().setBrokerId(3).build()))
         .isEqualTo("found broker 3 at the address of broker 1; correct cluster.brokers");
     assertThat(
             handshake((broker, incarnation) -> null)
-                .challenged(ANSWER.toBuilder().clearNonce().build()))
+                .onHelloResponse(RESPONSE.toBuilder().clearNonce().build()))
         .isEqualTo("its nonce has 0 bytes, not 32");
     OutgoingHandshake rejecting =
         handshake((broker, incarnation) -> broker + " is not " + incarnation);
-    rejecting.challenged(ANSWER);
-    byte[] valid = new PeerTranscript(rejecting.hello(), 1, ANSWER).acceptorProof(SECRET);
-    assertThat(rejecting.proven(proof(valid))).isEqualTo("1 is not one");
+    rejecting.onHelloResponse(RESPONSE);
+    byte[] valid = new PeerTranscript(rejecting.hello(), 1, RESPONSE).acceptorProof(SECRET);
+    assertThat(rejecting.onProofResponse(proof(valid))).isEqualTo("1 is not one");
     assertThat(handshake((broker, incarnation) -> null).hello().getNonce())
         .isNotEqualTo(handshake((broker, incarnation) -> null).hello().getNonce());
   }

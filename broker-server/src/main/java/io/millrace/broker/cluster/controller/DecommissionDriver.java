@@ -28,7 +28,7 @@ public final class DecommissionDriver {
    * Maximum number of concurrent reassignments. Stalled ones do not count, so they cannot block the
    * rest.
    */
-  static final int AT_ONCE = 24;
+  static final int MAX_CONCURRENT_MOVES = 24;
 
   static final long BUSY_MILLIS = 500;
   static final long IDLE_MILLIS = 10_000;
@@ -70,8 +70,8 @@ public final class DecommissionDriver {
   Map<RaftGroupId, List<Integer>> targets(MetadataState state) {
     Map<RaftGroupId, List<Integer>> targets = new TreeMap<>();
     if (state.brokers().stream().anyMatch(BrokerEntry::draining)) {
-      long changing = state.groupKeys().stream().filter(key -> goesOn(state, key)).count();
-      targets.putAll(ReassignmentPlanner.drain(state, AT_ONCE - changing, up));
+      long changing = state.groupKeys().stream().filter(key -> isProgressing(state, key)).count();
+      targets.putAll(ReassignmentPlanner.drain(state, MAX_CONCURRENT_MOVES - changing, up));
     }
     ReassignmentPlanner.metadataVoters(state, up)
         .ifPresent(voters -> targets.put(RaftGroupId.METADATA, voters));
@@ -79,7 +79,7 @@ public final class DecommissionDriver {
   }
 
   /** Returns whether a partition is being reassigned and its leader and target voters are up. */
-  private boolean goesOn(MetadataState state, RaftGroupId key) {
+  private boolean isProgressing(MetadataState state, RaftGroupId key) {
     PartitionEntry group = state.group(key);
     return !key.isMetadata()
         && group.isChanging()

@@ -34,7 +34,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   static final long MOVE_TIMEOUT_MILLIS = 10_000;
 
-  static final long REFUSED_PAUSE_MILLIS = 30_000;
+  static final long FAILED_PAUSE_MILLIS = 30_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(LeaderBalancer.class);
 
@@ -85,9 +85,9 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   @Override
   public void leadersChanged() {
     synchronized (this) {
-      if (moving != null && leaderNow(moving) != moving.from()) {
+      if (moving != null && currentLeader(moving) != moving.from()) {
         // 0 means that the new leader has not been announced yet.
-        if (leaderNow(moving) != 0) {
+        if (currentLeader(moving) != 0) {
           moving = null;
         }
       } else {
@@ -96,7 +96,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     }
   }
 
-  private int leaderNow(LeaderBalancePlanner.Move move) {
+  private int currentLeader(LeaderBalancePlanner.Move move) {
     return leaders.leader(move.key().topicId(), move.key().partition()).broker();
   }
 
@@ -119,7 +119,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
         group.state().nameOf(next.key()),
         next.from(),
         next.to());
-    mover.move(next).whenComplete((answer, failure) -> answered(next, answer, failure));
+    mover.move(next).whenComplete((result, failure) -> handleResult(next, result, failure));
   }
 
   private LeaderBalancePlanner.Move nextMove(long now) {
@@ -134,17 +134,17 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       lastChange = now;
     }
     if (moving != null && now - movingSince >= MOVE_TIMEOUT_MILLIS) {
-      giveUp("no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
+      abandonTransfer("no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
     }
     if (moving != null || now - lastChange < QUIET_MILLIS) {
       return null;
     }
     pausedUntil.values().removeIf(until -> until <= now);
-    return LeaderBalancePlanner.decide(led()).orElse(null);
+    return LeaderBalancePlanner.decide(candidates()).orElse(null);
   }
 
-  private List<LeaderBalancePlanner.Candidate> led() {
-    List<LeaderBalancePlanner.Candidate> led = new ArrayList<>();
+  private List<LeaderBalancePlanner.Candidate> candidates() {
+    List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
     for (TopicEntry topic : group.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
@@ -157,32 +157,32 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
                   // A reassignment transfers leadership itself.
                   && !partition.isChanging()
                   && replicas.stream().allMatch(r -> r.started() && reachable.test(r.broker()));
-          led.add(
+          candidates.add(
               new LeaderBalancePlanner.Candidate(key, leader, partition.voterBrokers(), movable));
         }
       }
     }
-    return led;
+    return candidates;
   }
 
-  private void answered(
-      LeaderBalancePlanner.Move move, LeaderMover.Result answer, Throwable failure) {
+  private void handleResult(
+      LeaderBalancePlanner.Move move, LeaderMover.Result result, Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
     synchronized (this) {
       if (!move.equals(moving)) {
         return;
       }
       if (failure != null) {
-        giveUp(String.valueOf(failure));
-      } else if (!answer.started()) {
-        giveUp(answer.reason());
+        abandonTransfer(String.valueOf(failure));
+      } else if (!result.started()) {
+        abandonTransfer(result.reason());
       }
     }
   }
 
-  private void giveUp(String reason) {
+  private void abandonTransfer(String reason) {
     LOG.info("Failed to transfer leadership of {}: {}", group.state().nameOf(moving.key()), reason);
-    pausedUntil.put(moving.key(), scheduler.nowMillis() + REFUSED_PAUSE_MILLIS);
+    pausedUntil.put(moving.key(), scheduler.nowMillis() + FAILED_PAUSE_MILLIS);
     moving = null;
   }
 

@@ -42,12 +42,12 @@ public final class MembershipDriver {
   static final long BUSY_MILLIS = 200;
   static final long IDLE_MILLIS = 10_000;
   static final long FAILED_PAUSE_MILLIS = 1000;
-  static final long NUDGE_MILLIS = 1000;
+  static final long NO_OP_INTERVAL_MILLIS = 1000;
   static final long COMMAND_MILLIS = 5000;
-  static final long ASK_MILLIS = 3000;
+  static final long QUERY_TIMEOUT_MILLIS = 3000;
 
   /** Maximum number of Raft groups handled in one pass. */
-  static final int AT_ONCE = 64;
+  static final int BATCH_SIZE = 64;
 
   private static final Logger LOG = LoggerFactory.getLogger(MembershipDriver.class);
 
@@ -56,7 +56,7 @@ public final class MembershipDriver {
   private final LedRaftGroups groups;
   private final Predicate<MetadataState> caughtUp;
   private final LongSupplier nowMillis;
-  private final Map<RaftGroupId, Started> underWay = new HashMap<>();
+  private final Map<RaftGroupId, Started> inFlight = new HashMap<>();
   private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
   private final Map<RaftGroupId, String> progress = new TreeMap<>();
   private RaftGroupId lastOfPass = RaftGroupId.METADATA;
@@ -79,7 +79,7 @@ public final class MembershipDriver {
     this.nowMillis = nowMillis;
   }
 
-  private record Work(RaftGroupId key, LedRaftGroups.LeaderState led, PartitionEntry target) {}
+  private record Work(RaftGroupId key, LedRaftGroups.LeaderState leader, PartitionEntry target) {}
 
   /** A step in flight. It is abandoned when the term changes. */
   private record Started(long term, long sinceMillis, CompletableFuture<String> outcome) {}
@@ -89,89 +89,89 @@ public final class MembershipDriver {
    */
   public long pass() throws InterruptedException {
     MetadataState state = metadata.state();
-    boolean lonely = goOnAlone(state);
-    List<Work> needy = needy(state);
+    boolean recovering = runUnsafeRecoveries(state);
+    List<Work> pending = pendingWork(state);
     Set<RaftGroupId> keys = new TreeSet<>();
-    needy.forEach(work -> keys.add(work.key()));
+    pending.forEach(work -> keys.add(work.key()));
     progress.keySet().retainAll(keys);
     pausedUntil.keySet().retainAll(keys);
-    underWay.keySet().retainAll(keys);
-    List<Work> some = turn(needy);
-    List<Work> claimed = claim(some);
-    Map<RaftGroupId, CompletableFuture<List<LedRaftGroups.MemberState>>> asked =
+    inFlight.keySet().retainAll(keys);
+    List<Work> batch = nextBatch(pending);
+    List<Work> claimed = claim(batch);
+    Map<RaftGroupId, CompletableFuture<List<LedRaftGroups.MemberState>>> queries =
         new LinkedHashMap<>();
     for (Work work : claimed) {
       if (isDue(work)) {
-        asked.put(work.key(), groups.queryMembers(work.key(), brokersOf(work)));
+        queries.put(work.key(), groups.queryMembers(work.key(), brokersOf(work)));
       }
     }
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(ASK_MILLIS);
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(QUERY_TIMEOUT_MILLIS);
     for (Work work : claimed) {
-      CompletableFuture<List<LedRaftGroups.MemberState>> answers = asked.get(work.key());
-      if (answers != null) {
-        step(work, await(answers, deadline - System.nanoTime(), List.of()));
+      CompletableFuture<List<LedRaftGroups.MemberState>> members = queries.get(work.key());
+      if (members != null) {
+        step(work, await(members, deadline - System.nanoTime(), List.of()));
       }
     }
     groups.reportProgress(new TreeMap<>(progress));
-    return needy.isEmpty() && !lonely ? IDLE_MILLIS : BUSY_MILLIS;
+    return pending.isEmpty() && !recovering ? IDLE_MILLIS : BUSY_MILLIS;
   }
 
   /** Performs the unsafe recoveries assigned to this broker, and returns whether any is pending. */
-  private boolean goOnAlone(MetadataState state) {
+  private boolean runUnsafeRecoveries(MetadataState state) {
     if (!caughtUp.test(state)) {
       return false; // Stale metadata may show a recovery that has already finished.
     }
     boolean any = false;
     for (RaftGroupId key : state.groupKeys()) {
-      RaftMember alone = state.group(key).soleSurvivor();
-      if (alone != null && alone.broker() == self && groups.leaderState(key) == null) {
-        groups.forceSingleVoter(key, alone);
+      RaftMember survivor = state.group(key).soleSurvivor();
+      if (survivor != null && survivor.broker() == self && groups.leaderState(key) == null) {
+        groups.forceSingleVoter(key, survivor);
         any = true;
       }
     }
     return any;
   }
 
-  private List<Work> needy(MetadataState state) {
-    List<Work> needy = new ArrayList<>();
+  private List<Work> pendingWork(MetadataState state) {
+    List<Work> pending = new ArrayList<>();
     for (RaftGroupId key : state.groupKeys()) {
       PartitionEntry target = state.group(key);
-      LedRaftGroups.LeaderState led = groups.leaderState(key);
-      if (led != null
-          && target.changeTerm() <= led.term()
+      LedRaftGroups.LeaderState leader = groups.leaderState(key);
+      if (leader != null
+          && target.changeTerm() <= leader.term()
           && (target.soleSurvivor() != null
-              || MembershipPlan.isNeeded(led.voters(), led.learners(), target))) {
-        needy.add(new Work(key, led, target));
+              || MembershipPlan.isNeeded(leader.voters(), leader.learners(), target))) {
+        pending.add(new Work(key, leader, target));
       }
     }
-    return needy;
+    return pending;
   }
 
   /** Selects a batch in round-robin order. */
-  private List<Work> turn(List<Work> needy) {
-    if (needy.size() <= AT_ONCE) {
-      return needy;
+  private List<Work> nextBatch(List<Work> pending) {
+    if (pending.size() <= BATCH_SIZE) {
+      return pending;
     }
-    needy.sort((a, b) -> a.key().compareTo(b.key()));
-    List<Work> turned = new ArrayList<>();
-    needy.stream().filter(w -> w.key().compareTo(lastOfPass) > 0).forEach(turned::add);
-    needy.stream().filter(w -> w.key().compareTo(lastOfPass) <= 0).forEach(turned::add);
-    List<Work> some = turned.subList(0, AT_ONCE);
-    lastOfPass = some.get(AT_ONCE - 1).key();
-    return some;
+    pending.sort((a, b) -> a.key().compareTo(b.key()));
+    List<Work> rotated = new ArrayList<>();
+    pending.stream().filter(w -> w.key().compareTo(lastOfPass) > 0).forEach(rotated::add);
+    pending.stream().filter(w -> w.key().compareTo(lastOfPass) <= 0).forEach(rotated::add);
+    List<Work> batch = rotated.subList(0, BATCH_SIZE);
+    lastOfPass = batch.get(BATCH_SIZE - 1).key();
+    return batch;
   }
 
   /**
    * Returns the groups already claimed in their current term, and submits claims for the others.
    */
-  private List<Work> claim(List<Work> works) throws InterruptedException {
+  private List<Work> claim(List<Work> batch) throws InterruptedException {
     List<Work> claimed = new ArrayList<>();
     Map<RaftGroupId, Long> terms = new TreeMap<>();
-    for (Work work : works) {
-      if (work.target().changeTerm() == work.led().term()) {
+    for (Work work : batch) {
+      if (work.target().changeTerm() == work.leader().term()) {
         claimed.add(work);
       } else {
-        terms.put(work.key(), work.led().term());
+        terms.put(work.key(), work.leader().term());
       }
     }
     if (!terms.isEmpty()) {
@@ -184,15 +184,15 @@ public final class MembershipDriver {
 
   private boolean isDue(Work work) throws InterruptedException {
     RaftGroupId key = work.key();
-    Started step = underWay.get(key);
-    if (step != null && step.term() == work.led().term() && !step.outcome().isDone()) {
-      if (nowMillis.getAsLong() - step.sinceMillis() >= NUDGE_MILLIS) {
-        nudge(work);
-        underWay.put(key, started(step.term(), step.outcome()));
+    Started step = inFlight.get(key);
+    if (step != null && step.term() == work.leader().term() && !step.outcome().isDone()) {
+      if (nowMillis.getAsLong() - step.sinceMillis() >= NO_OP_INTERVAL_MILLIS) {
+        appendNoOp(work);
+        inFlight.put(key, started(step.term(), step.outcome()));
       }
       return false;
     }
-    if (underWay.remove(key) != null && step.outcome().isDone()) {
+    if (inFlight.remove(key) != null && step.outcome().isDone()) {
       String failure = await(step.outcome(), 0, "the change failed");
       if (!failure.isEmpty()) {
         LOG.info(
@@ -212,10 +212,10 @@ public final class MembershipDriver {
   }
 
   /** Unblocks a change in an idle group. See {@link LedRaftGroups#appendNoOp}. */
-  private void nudge(Work work) throws InterruptedException {
+  private void appendNoOp(Work work) throws InterruptedException {
     if (work.key().isMetadata()) {
       // Repeating the claim serves as a no-op in the metadata log.
-      submit(MetadataCommands.claimChanges(self, Map.of(work.key(), work.led().term())));
+      submit(MetadataCommands.claimChanges(self, Map.of(work.key(), work.leader().term())));
     } else {
       groups.appendNoOp(work.key());
     }
@@ -224,32 +224,32 @@ public final class MembershipDriver {
   private static Collection<Integer> brokersOf(Work work) {
     Set<Integer> brokers = new TreeSet<>();
     work.target().replicas().forEach(r -> brokers.add(r.broker()));
-    work.led().voters().forEach(m -> brokers.add(m.broker()));
-    brokers.remove(work.led().self().broker());
+    work.leader().voters().forEach(m -> brokers.add(m.broker()));
+    brokers.remove(work.leader().self().broker());
     return brokers;
   }
 
-  private void step(Work work, List<LedRaftGroups.MemberState> answers)
+  private void step(Work work, List<LedRaftGroups.MemberState> members)
       throws InterruptedException {
     RaftGroupId key = work.key();
-    LedRaftGroups.LeaderState led = work.led();
-    Set<RaftMember> running = new TreeSet<>(Set.of(led.self()));
-    Set<RaftMember> current = new TreeSet<>(Set.of(led.self()));
-    for (LedRaftGroups.MemberState answer : answers) {
-      if (answer.running()) {
-        running.add(answer.replica());
-        if (answer.membersIndex() == led.index() && answer.membersTerm() == led.entryTerm()) {
-          current.add(answer.replica());
+    LedRaftGroups.LeaderState leader = work.leader();
+    Set<RaftMember> running = new TreeSet<>(Set.of(leader.self()));
+    Set<RaftMember> current = new TreeSet<>(Set.of(leader.self()));
+    for (LedRaftGroups.MemberState member : members) {
+      if (member.running()) {
+        running.add(member.replica());
+        if (member.membersIndex() == leader.index() && member.membersTerm() == leader.entryTerm()) {
+          current.add(member.replica());
         }
       }
     }
     MembershipPlan.Step next =
         MembershipPlan.next(
-            new MembershipPlan.Situation(
-                led.self(),
-                led.committed(),
-                led.voters(),
-                led.learners(),
+            new MembershipPlan.LeaderView(
+                leader.self(),
+                leader.committed(),
+                leader.voters(),
+                leader.learners(),
                 work.target(),
                 running,
                 current));
@@ -257,12 +257,13 @@ public final class MembershipDriver {
       progress.put(key, "waiting " + wait.reason());
     } else if (next instanceof MembershipPlan.Change change) {
       progress.put(key, "changing the voters to " + change.voters());
-      underWay.put(
-          key, started(led.term(), groups.change(key, change.voters(), change.learners())));
+      inFlight.put(
+          key, started(leader.term(), groups.change(key, change.voters(), change.learners())));
     } else if (next instanceof MembershipPlan.MoveLeader move) {
-      handOver(work, move.brokers());
+      transferLeadership(work, move.brokers());
     } else if (next instanceof MembershipPlan.Report report) {
-      String failure = submit(MetadataCommands.replicasLeft(self, key, led.term(), report.left()));
+      String failure =
+          submit(MetadataCommands.replicasLeft(self, key, leader.term(), report.left()));
       progress.put(
           key,
           failure.isEmpty()
@@ -275,20 +276,21 @@ public final class MembershipDriver {
   }
 
   /** Transfers leadership to the first broker that can take it immediately. */
-  private void handOver(Work work, List<Integer> brokers) {
+  private void transferLeadership(Work work, List<Integer> brokers) {
     RaftGroupId key = work.key();
-    Optional<Integer> able = brokers.stream().filter(b -> groups.couldLead(key, b)).findFirst();
-    if (able.isEmpty()) {
+    Optional<Integer> successor =
+        brokers.stream().filter(b -> groups.couldLead(key, b)).findFirst();
+    if (successor.isEmpty()) {
       progress.put(key, "waiting for one of brokers " + brokers + " to be able to lead");
       return;
     }
-    int to = able.get();
+    int to = successor.get();
     progress.put(key, "transferring leadership to broker " + to);
     LOG.info(
         "Transferring leadership of {} to broker {} before removing the local replica",
         metadata.state().nameOf(key),
         to);
-    underWay.put(key, started(work.led().term(), groups.moveLeader(key, to)));
+    inFlight.put(key, started(work.leader().term(), groups.moveLeader(key, to)));
     pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
   }
 
@@ -296,17 +298,17 @@ public final class MembershipDriver {
     return metadata.submitAndWait(command, COMMAND_MILLIS);
   }
 
-  private static <T> T await(CompletableFuture<T> future, long nanos, T otherwise)
+  private static <T> T await(CompletableFuture<T> future, long nanos, T fallback)
       throws InterruptedException {
     try {
       return future.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
     } catch (ExecutionException e) {
       FatalErrorHandler.reportIfError(e);
       LOG.warn("Membership change failed", e.getCause());
-      return otherwise;
+      return fallback;
     } catch (TimeoutException e) {
       LOG.debug("Timed out waiting for replica states", e);
-      return otherwise;
+      return fallback;
     }
   }
 }

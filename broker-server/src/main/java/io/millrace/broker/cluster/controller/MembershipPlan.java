@@ -40,7 +40,7 @@ final class MembershipPlan {
    * @param running replicas whose Raft node is running, including the leader
    * @param current running replicas whose log contains the latest configuration
    */
-  record Situation(
+  record LeaderView(
       RaftMember self,
       boolean settled,
       Set<RaftMember> voters,
@@ -70,54 +70,54 @@ final class MembershipPlan {
         || !learners.equals(names(target, Role.LEARNER));
   }
 
-  private static Set<RaftMember> names(PartitionEntry target, Role place) {
+  private static Set<RaftMember> names(PartitionEntry target, Role role) {
     Set<RaftMember> names = new TreeSet<>();
     for (ReplicaEntry replica : target.replicas()) {
-      boolean never = replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY);
+      boolean unregistered = replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY);
       // Skip a demoted initial voter that never registered.
-      if (replica.role() == place && !(never && place == Role.LEARNER)) {
+      if (replica.role() == role && !(unregistered && role == Role.LEARNER)) {
         names.add(RaftMember.of(replica));
       }
     }
     return names;
   }
 
-  static Step next(Situation now) {
-    PartitionEntry target = now.target();
-    if (!isNeeded(now.voters(), now.learners(), target)) {
+  static Step next(LeaderView view) {
+    PartitionEntry target = view.target();
+    if (!isNeeded(view.voters(), view.learners(), target)) {
       return new Done();
     }
-    if (!now.settled()) {
+    if (!view.settled()) {
       return new Wait("for the configuration to be committed");
     }
-    for (RaftMember voter : now.voters()) {
+    for (RaftMember voter : view.voters()) {
       if (isUnknown(target, voter)) {
         return new Wait("for the metadata to include " + voter);
       }
     }
-    Optional<Step> newLearner = newLearner(now);
+    Optional<Step> newLearner = newLearner(view);
     if (newLearner.isPresent()) {
       return newLearner.get();
     }
-    Set<RaftMember> wanted = names(target, Role.VOTER);
-    List<RaftMember> behind = new ArrayList<>();
-    for (RaftMember voter : now.voters()) {
-      if (wanted.contains(voter) && !now.current().contains(voter)) {
-        behind.add(voter);
+    Set<RaftMember> targetVoters = names(target, Role.VOTER);
+    List<RaftMember> lagging = new ArrayList<>();
+    for (RaftMember voter : view.voters()) {
+      if (targetVoters.contains(voter) && !view.current().contains(voter)) {
+        lagging.add(voter);
       }
     }
-    if (!behind.isEmpty()) {
-      return new Wait("for " + behind + " to receive the current configuration");
+    if (!lagging.isEmpty()) {
+      return new Wait("for " + lagging + " to receive the current configuration");
     }
     List<ReplicaEntry> left =
         target.leaving().stream()
-            .filter(r -> !now.voters().contains(RaftMember.of(r)))
-            .filter(r -> !now.learners().contains(RaftMember.of(r)))
+            .filter(r -> !view.voters().contains(RaftMember.of(r)))
+            .filter(r -> !view.learners().contains(RaftMember.of(r)))
             .toList();
     if (!left.isEmpty()) {
       return new Report(left);
     }
-    return learnerStep(now, wanted).orElseGet(() -> voterStep(now, wanted));
+    return learnerStep(view, targetVoters).orElseGet(() -> voterStep(view, targetVoters));
   }
 
   private static boolean isUnknown(PartitionEntry target, RaftMember member) {
@@ -125,91 +125,94 @@ final class MembershipPlan {
         && !target.isRetired(member.broker(), member.idx());
   }
 
-  private static Optional<Step> learnerStep(Situation now, Set<RaftMember> wanted) {
-    Set<RaftMember> wantedLearners = names(now.target(), Role.LEARNER);
-    for (RaftMember learner : now.learners()) {
-      if (isUnknown(now.target(), learner)) {
+  private static Optional<Step> learnerStep(LeaderView view, Set<RaftMember> targetVoters) {
+    Set<RaftMember> targetLearners = names(view.target(), Role.LEARNER);
+    for (RaftMember learner : view.learners()) {
+      if (isUnknown(view.target(), learner)) {
         continue;
       }
       // JRaft's voters and learners must not overlap, so a promotion removes the learner first.
-      boolean promoted = wanted.contains(learner) && now.running().contains(learner);
-      if (promoted || !wanted.contains(learner) && !wantedLearners.contains(learner)) {
-        return Optional.of(change(now.voters(), without(now.learners(), learner)));
+      boolean promoted = targetVoters.contains(learner) && view.running().contains(learner);
+      if (promoted || !targetVoters.contains(learner) && !targetLearners.contains(learner)) {
+        return Optional.of(change(view.voters(), without(view.learners(), learner)));
       }
     }
     return Optional.empty();
   }
 
-  private static Optional<Step> newLearner(Situation now) {
-    for (RaftMember learner : names(now.target(), Role.LEARNER)) {
-      if (!now.learners().contains(learner)
-          && !now.voters().contains(learner)
-          && now.running().contains(learner)) {
-        return Optional.of(change(now.voters(), with(now.learners(), learner)));
+  private static Optional<Step> newLearner(LeaderView view) {
+    for (RaftMember learner : names(view.target(), Role.LEARNER)) {
+      if (!view.learners().contains(learner)
+          && !view.voters().contains(learner)
+          && view.running().contains(learner)) {
+        return Optional.of(change(view.voters(), with(view.learners(), learner)));
       }
     }
     return Optional.empty();
   }
 
-  private static Step voterStep(Situation now, Set<RaftMember> wanted) {
-    Set<RaftMember> voters = now.voters();
+  private static Step voterStep(LeaderView view, Set<RaftMember> targetVoters) {
+    Set<RaftMember> voters = view.voters();
     List<RaftMember> missing = new ArrayList<>();
     List<RaftMember> ready = new ArrayList<>();
-    for (ReplicaEntry replica : now.target().voters()) {
+    for (ReplicaEntry replica : view.target().voters()) {
       RaftMember name = RaftMember.of(replica);
       if (!voters.contains(name)) {
-        (now.running().contains(name) ? ready : missing).add(name);
+        (view.running().contains(name) ? ready : missing).add(name);
       }
     }
-    List<RaftMember> out = new ArrayList<>(voters);
-    out.removeAll(wanted);
-    boolean selfOut = out.remove(now.self());
+    List<RaftMember> toRemove = new ArrayList<>(voters);
+    toRemove.removeAll(targetVoters);
+    boolean selfLeaving = toRemove.remove(view.self());
     // Remove unavailable voters first, since they cannot contribute to a quorum.
-    out.sort(Comparator.comparing((RaftMember m) -> now.running().contains(m)));
-    List<RaftMember> stay = new ArrayList<>(voters);
-    stay.retainAll(wanted);
+    toRemove.sort(Comparator.comparing((RaftMember m) -> view.running().contains(m)));
+    List<RaftMember> remaining = new ArrayList<>(voters);
+    remaining.retainAll(targetVoters);
 
-    if (!ready.isEmpty() && !out.isEmpty()) {
-      RaftMember in = ready.get(0);
-      RaftMember goes =
-          out.stream().filter(m -> m.broker() == in.broker()).findFirst().orElse(out.get(0));
-      return change(with(without(voters, goes), in), now.learners());
+    if (!ready.isEmpty() && !toRemove.isEmpty()) {
+      RaftMember added = ready.get(0);
+      RaftMember removed =
+          toRemove.stream()
+              .filter(m -> m.broker() == added.broker())
+              .findFirst()
+              .orElse(toRemove.get(0));
+      return change(with(without(voters, removed), added), view.learners());
     }
-    if (!ready.isEmpty() && (voters.size() < wanted.size() || stay.isEmpty())) {
-      return change(with(voters, ready.get(0)), now.learners());
+    if (!ready.isEmpty() && (voters.size() < targetVoters.size() || remaining.isEmpty())) {
+      return change(with(voters, ready.get(0)), view.learners());
     }
-    int surplus = voters.size() - wanted.size();
-    if (surplus > 0 && out.size() >= surplus) {
+    int surplus = voters.size() - targetVoters.size();
+    if (surplus > 0 && toRemove.size() >= surplus) {
       Set<RaftMember> fewer = new TreeSet<>(voters);
-      fewer.removeAll(out.subList(0, surplus));
-      return change(fewer, now.learners());
+      fewer.removeAll(toRemove.subList(0, surplus));
+      return change(fewer, view.learners());
     }
-    if (selfOut && !stay.isEmpty() && (!ready.isEmpty() || surplus > 0)) {
-      List<Integer> successors = successors(now, stay);
+    if (selfLeaving && !remaining.isEmpty() && (!ready.isEmpty() || surplus > 0)) {
+      List<Integer> successors = successors(view, remaining);
       return successors.isEmpty()
-          ? new Wait("for one of " + stay + " to take over")
+          ? new Wait("for one of " + remaining + " to take over")
           : new MoveLeader(successors);
     }
     if (!missing.isEmpty()) {
       return new Wait("for " + missing + " to resync");
     }
-    return waitForLearners(now);
+    return waitForLearners(view);
   }
 
-  private static Step waitForLearners(Situation now) {
-    Set<RaftMember> missing = names(now.target(), Role.LEARNER);
-    missing.removeAll(now.learners());
+  private static Step waitForLearners(LeaderView view) {
+    Set<RaftMember> missing = names(view.target(), Role.LEARNER);
+    missing.removeAll(view.learners());
     return missing.isEmpty()
         ? new Wait("for the metadata to show the current members")
         : new Wait("for " + missing + " to resync");
   }
 
   /** Returns the brokers that could take over, preferred leader first. */
-  private static List<Integer> successors(Situation now, List<RaftMember> stay) {
-    return now.target().voters().stream()
+  private static List<Integer> successors(LeaderView view, List<RaftMember> remaining) {
+    return view.target().voters().stream()
         .map(RaftMember::of)
-        .filter(name -> stay.contains(name) && !name.equals(now.self()))
-        .filter(name -> now.running().contains(name) && now.current().contains(name))
+        .filter(name -> remaining.contains(name) && !name.equals(view.self()))
+        .filter(name -> view.running().contains(name) && view.current().contains(name))
         .map(RaftMember::broker)
         .toList();
   }
@@ -218,15 +221,15 @@ final class MembershipPlan {
     return new Change(List.copyOf(voters), List.copyOf(learners));
   }
 
-  private static Set<RaftMember> with(Set<RaftMember> set, RaftMember one) {
+  private static Set<RaftMember> with(Set<RaftMember> set, RaftMember member) {
     Set<RaftMember> copy = new TreeSet<>(set);
-    copy.add(one);
+    copy.add(member);
     return copy;
   }
 
-  private static Set<RaftMember> without(Set<RaftMember> set, RaftMember one) {
+  private static Set<RaftMember> without(Set<RaftMember> set, RaftMember member) {
     Set<RaftMember> copy = new TreeSet<>(set);
-    copy.remove(one);
+    copy.remove(member);
     return copy;
   }
 }

@@ -28,7 +28,7 @@ public final class ReassignmentPlanner {
 
   private final MetadataState state;
   private final IntPredicate up;
-  private final TreeSet<Integer> takers = new TreeSet<>();
+  private final TreeSet<Integer> destinations = new TreeSet<>();
   private final Map<Integer, Integer> replicas = new HashMap<>();
   private final Map<Integer, Integer> leaders = new HashMap<>();
   private final TreeMap<RaftGroupId, List<Integer>> targets = new TreeMap<>();
@@ -36,7 +36,7 @@ public final class ReassignmentPlanner {
   private ReassignmentPlanner(MetadataState state, Collection<String> topics, IntPredicate up) {
     this.state = state;
     this.up = up;
-    state.brokers().stream().filter(b -> !b.draining()).forEach(b -> takers.add(b.id()));
+    state.brokers().stream().filter(b -> !b.draining()).forEach(b -> destinations.add(b.id()));
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         List<Integer> brokers = topic.partition(p).voterBrokers();
@@ -52,13 +52,14 @@ public final class ReassignmentPlanner {
   /**
    * Plans moves off draining brokers.
    *
-   * @param most maximum number of new reassignments. Ongoing ones are always updated, because they
-   *     may be waiting for a draining broker.
+   * @param maxNewMoves maximum number of new reassignments. Ongoing ones are always updated,
+   *     because they may be waiting for a draining broker.
    * @param up brokers to prefer as destinations
    */
-  static Map<RaftGroupId, List<Integer>> drain(MetadataState state, long most, IntPredicate up) {
+  static Map<RaftGroupId, List<Integer>> drain(
+      MetadataState state, long maxNewMoves, IntPredicate up) {
     ReassignmentPlanner planner = new ReassignmentPlanner(state, List.of(), up);
-    planner.offBrokersThatGo(most);
+    planner.moveOffDrainingBrokers(maxNewMoves);
     return planner.plan();
   }
 
@@ -66,7 +67,7 @@ public final class ReassignmentPlanner {
   public static Map<RaftGroupId, List<Integer>> even(
       MetadataState state, Collection<String> topics) {
     ReassignmentPlanner planner = new ReassignmentPlanner(state, topics, broker -> true);
-    planner.offBrokersThatGo(Long.MAX_VALUE);
+    planner.moveOffDrainingBrokers(Long.MAX_VALUE);
     while (planner.moveOne()) {
       // Repeat until no move helps.
     }
@@ -110,22 +111,25 @@ public final class ReassignmentPlanner {
     return Set.copyOf(voters).equals(Set.copyOf(present)) ? Optional.empty() : Optional.of(voters);
   }
 
-  private void offBrokersThatGo(long most) {
-    long begun = 0;
+  private void moveOffDrainingBrokers(long maxNewMoves) {
+    long started = 0;
     for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
       boolean changes = state.group(target.getKey()).isChanging();
-      if ((changes || begun < most) && offBrokersThatGo(target.getKey()) && !changes) {
-        begun++;
+      if ((changes || started < maxNewMoves)
+          && moveOffDrainingBrokers(target.getKey())
+          && !changes) {
+        started++;
       }
     }
   }
 
   /** Moves one partition off draining brokers, and returns whether it changed. */
-  private boolean offBrokersThatGo(RaftGroupId key) {
+  private boolean moveOffDrainingBrokers(RaftGroupId key) {
     List<Integer> brokers = targets.get(key);
     boolean moves = false;
     for (int broker : List.copyOf(brokers)) {
-      Optional<Integer> to = takers.contains(broker) ? Optional.empty() : least(brokers);
+      Optional<Integer> to =
+          destinations.contains(broker) ? Optional.empty() : leastLoaded(brokers);
       if (to.isPresent()) {
         replace(key, brokers.indexOf(broker), to.get());
         moves = true;
@@ -135,8 +139,8 @@ public final class ReassignmentPlanner {
   }
 
   /** Returns the least loaded broker outside {@code brokers}, preferring those that are up. */
-  private Optional<Integer> least(List<Integer> brokers) {
-    return takers.stream()
+  private Optional<Integer> leastLoaded(List<Integer> brokers) {
+    return destinations.stream()
         .filter(b -> !brokers.contains(b))
         .min(
             Comparator.<Integer, Boolean>comparing(b -> !up.test(b))
@@ -149,7 +153,7 @@ public final class ReassignmentPlanner {
   }
 
   private boolean moveOne() {
-    List<Integer> byLoad = new ArrayList<>(takers);
+    List<Integer> byLoad = new ArrayList<>(destinations);
     byLoad.sort(Comparator.<Integer>comparingInt(b -> count(replicas, b)).thenComparing(b -> b));
     for (int high = byLoad.size() - 1; high > 0; high--) {
       for (int low = 0; low < high; low++) {
@@ -160,10 +164,12 @@ public final class ReassignmentPlanner {
         }
         for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
           List<Integer> brokers = target.getValue();
-          int at = brokers.indexOf(from);
+          int position = brokers.indexOf(from);
           // Skip partitions that are already being reassigned.
-          if (at >= 0 && !brokers.contains(to) && !state.group(target.getKey()).isChanging()) {
-            replace(target.getKey(), at, to);
+          if (position >= 0
+              && !brokers.contains(to)
+              && !state.group(target.getKey()).isChanging()) {
+            replace(target.getKey(), position, to);
             return true;
           }
         }
@@ -172,10 +178,10 @@ public final class ReassignmentPlanner {
     return false;
   }
 
-  private void replace(RaftGroupId key, int at, int to) {
+  private void replace(RaftGroupId key, int position, int to) {
     List<Integer> brokers = targets.get(key);
     int leaderBefore = brokers.get(0);
-    int from = brokers.set(at, to);
+    int from = brokers.set(position, to);
     replicas.merge(from, -1, Integer::sum);
     replicas.merge(to, 1, Integer::sum);
     // Keep preferred leaders balanced too.

@@ -162,16 +162,16 @@ public final class TopicSettingsRules {
    * Shrinks the segment size and duration to suit new limits, unless the changes set them
    * explicitly.
    */
-  public static TopicChanges completeChanges(TopicSettings now, TopicChanges changes) {
+  public static TopicChanges completeChanges(TopicSettings current, TopicChanges changes) {
     TopicChanges.Builder complete = changes.toBuilder();
     long bytes = smallerLimit(changes.getRetentionBytes(), changes.getMaxPartitionBytes());
     if (bytes > 0 && !changes.hasSegmentBytes()) {
-      complete.setSegmentBytes(Math.min(now.getSegmentBytes(), defaultSegmentBytes(bytes)));
+      complete.setSegmentBytes(Math.min(current.getSegmentBytes(), defaultSegmentBytes(bytes)));
     }
     long millis = changes.getRetentionMillis();
     if (millis > 0 && !changes.hasSegmentMillis()) {
       long needed = defaultSegmentMillis(millis);
-      long present = now.getSegmentMillis();
+      long present = current.getSegmentMillis();
       complete.setSegmentMillis(present == 0 ? needed : Math.min(present, needed));
     }
     return complete.build();

@@ -49,16 +49,16 @@ public final class AppendEntriesGuard {
   }
 
   /** Returns the reason for rejecting the request, or null if it is valid. */
-  String refusal(AppendEntriesRequest request) {
-    String divergence = divergence(request);
+  String validate(AppendEntriesRequest request) {
+    String divergence = findDivergence(request);
     if (divergence != null) {
       onDivergence.accept(divergence);
       return divergence;
     }
-    return damage(request);
+    return findCorruption(request);
   }
 
-  private String divergence(AppendEntriesRequest request) {
+  private String findDivergence(AppendEntriesRequest request) {
     // Read the applied index before the term. An entry is applied only after its term was seen, so
     // a stale leader is never compared with newer entries.
     long appliedIndex = applied.appliedIndex();
@@ -107,7 +107,7 @@ public final class AppendEntriesGuard {
     return false;
   }
 
-  private static String damage(AppendEntriesRequest request) {
+  private static String findCorruption(AppendEntriesRequest request) {
     if (!request.hasData()) {
       return null;
     }

@@ -14,7 +14,7 @@ import java.util.List;
 
 /**
  * Encodes the heartbeats of many Raft groups, or their responses, as the payload of one RAFT frame.
- * The header has the type {@link #REQUESTS} or {@link #ANSWERS} and no group.
+ * The header has the type {@link #REQUESTS} or {@link #RESPONSES} and no group.
  *
  * <pre>
  * repeated up to {@link #MAX_ITEMS} times:
@@ -27,7 +27,7 @@ import java.util.List;
 public final class HeartbeatBatch {
 
   static final int REQUESTS = 4;
-  public static final int ANSWERS = 104;
+  public static final int RESPONSES = 104;
 
   /** Maximum number of items per frame. An item takes about 150 bytes. */
   static final int MAX_ITEMS = 512;

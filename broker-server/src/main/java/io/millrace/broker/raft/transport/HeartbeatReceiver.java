@@ -62,10 +62,10 @@ final class HeartbeatReceiver {
   int handle(int sender, ByteBuf payload, RaftTransport.Responder responder)
       throws InvalidProtocolBufferException {
     List<HeartbeatBatch.Item> items = HeartbeatBatch.decode(payload);
-    Answers answers = new Answers(sender, items.size(), responder);
+    Responses responses = new Responses(sender, items.size(), responder);
     List<Runnable> runs = new ArrayList<>(GROUPS_PER_RUN);
     for (HeartbeatBatch.Item item : items) {
-      Runnable run = enqueue(sender, item, answers);
+      Runnable run = enqueue(sender, item, responses);
       if (run != null) {
         runs.add(run);
       }
@@ -77,7 +77,7 @@ final class HeartbeatReceiver {
     if (!runs.isEmpty()) {
       execute(runs);
     }
-    answers.startWindow();
+    responses.startWindow();
     return items.size();
   }
 
@@ -86,9 +86,9 @@ final class HeartbeatReceiver {
   }
 
   /** Queues a heartbeat, and returns the task to submit to the pool, or null if none is needed. */
-  private Runnable enqueue(int sender, HeartbeatBatch.Item item, Answers answers) {
+  private Runnable enqueue(int sender, HeartbeatBatch.Item item, Responses responses) {
     Consumer<Message> responder =
-        response -> answers.add(new HeartbeatBatch.Item(item.number(), response));
+        response -> responses.add(new HeartbeatBatch.Item(item.number(), response));
     if (!HeartbeatBatch.isHeartbeat(item.message())) {
       responder.accept(RaftMessages.error(RaftError.EINVAL, "the message is not a heartbeat"));
       return null;
@@ -103,7 +103,7 @@ final class HeartbeatReceiver {
   }
 
   /** Collects the responses to one frame. */
-  private final class Answers {
+  private final class Responses {
     private final int sender;
     private final RaftTransport.Responder responder;
     private int missing; // guarded by this
@@ -111,7 +111,7 @@ final class HeartbeatReceiver {
     private boolean responded; // guarded by this
     private Timeout window; // guarded by this
 
-    Answers(int sender, int missing, RaftTransport.Responder responder) {
+    Responses(int sender, int missing, RaftTransport.Responder responder) {
       this.sender = sender;
       this.missing = missing;
       this.responder = responder;
@@ -131,9 +131,9 @@ final class HeartbeatReceiver {
       }
     }
 
-    void add(HeartbeatBatch.Item answer) {
+    void add(HeartbeatBatch.Item response) {
       synchronized (this) {
-        ready.add(answer);
+        ready.add(response);
         missing--;
         if (!responded) {
           if (missing == 0) {
@@ -160,7 +160,7 @@ final class HeartbeatReceiver {
         window.cancel();
       }
       responder.respond(
-          RaftResponseHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build(), encodeReady());
+          RaftResponseHeader.newBuilder().setType(HeartbeatBatch.RESPONSES).build(), encodeReady());
     }
 
     private void sendLate() {

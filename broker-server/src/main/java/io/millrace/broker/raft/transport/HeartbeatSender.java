@@ -66,7 +66,7 @@ public final class HeartbeatSender {
   private final Link link;
   private final ScheduledExecutorService clock;
   private final AtomicLong numbers = new AtomicLong();
-  private final Map<Long, Pending> unanswered = new ConcurrentHashMap<>();
+  private final Map<Long, Pending> inFlight = new ConcurrentHashMap<>();
   private List<Pending> waiting = new ArrayList<>(); // guarded by this
   private boolean closed; // guarded by this
 
@@ -88,7 +88,7 @@ public final class HeartbeatSender {
     boolean full;
     synchronized (this) {
       if (closed) {
-        end(List.of(heartbeat), new RemotingException("the broker is shutting down"));
+        failCallbacks(List.of(heartbeat), new RemotingException("the broker is shutting down"));
         return;
       }
       waiting.add(heartbeat);
@@ -137,7 +137,7 @@ public final class HeartbeatSender {
   private void sendFrame(List<Pending> heartbeats) {
     List<HeartbeatBatch.Item> items = new ArrayList<>(heartbeats.size());
     for (Pending heartbeat : heartbeats) {
-      unanswered.put(heartbeat.number(), heartbeat);
+      inFlight.put(heartbeat.number(), heartbeat);
       items.add(new HeartbeatBatch.Item(heartbeat.number(), heartbeat.request()));
     }
     try {
@@ -150,7 +150,7 @@ public final class HeartbeatSender {
 
   /** Sends responses to the peer's heartbeats that missed their batch. Best effort. */
   void sendLateResponses(ByteBuf payload) {
-    RaftHeader header = RaftHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build();
+    RaftHeader header = RaftHeader.newBuilder().setType(HeartbeatBatch.RESPONSES).build();
     try {
       link.request(header, payload, LATE_RESPONSE_TIMEOUT_MILLIS, new SentFrame(List.of()));
     } catch (PeerRequestException e) {
@@ -165,18 +165,18 @@ public final class HeartbeatSender {
   }
 
   /** Completes the heartbeats that these responses belong to. */
-  public void answered(List<HeartbeatBatch.Item> answers) {
+  public void onResponses(List<HeartbeatBatch.Item> responses) {
     Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
-    for (HeartbeatBatch.Item answer : answers) {
-      Pending heartbeat = unanswered.remove(answer.number());
+    for (HeartbeatBatch.Item response : responses) {
+      Pending heartbeat = inFlight.remove(response.number());
       if (heartbeat != null) {
         InvokeCallback callback = heartbeat.callback();
         byExecutor
             .computeIfAbsent(callback.executor(), e -> new ArrayList<>())
-            .add(() -> complete(callback, answer.message()));
+            .add(() -> complete(callback, response.message()));
       }
     }
-    byExecutor.forEach(HeartbeatSender::runInARow);
+    byExecutor.forEach(HeartbeatSender::runAll);
   }
 
   private static void complete(InvokeCallback callback, Message message) {
@@ -189,10 +189,11 @@ public final class HeartbeatSender {
   }
 
   private void fail(List<Pending> heartbeats, Throwable error) {
-    end(heartbeats.stream().filter(h -> unanswered.remove(h.number()) != null).toList(), error);
+    failCallbacks(
+        heartbeats.stream().filter(h -> inFlight.remove(h.number()) != null).toList(), error);
   }
 
-  private static void end(List<Pending> heartbeats, Throwable error) {
+  private static void failCallbacks(List<Pending> heartbeats, Throwable error) {
     Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
     for (Pending heartbeat : heartbeats) {
       InvokeCallback callback = heartbeat.callback();
@@ -200,10 +201,10 @@ public final class HeartbeatSender {
           .computeIfAbsent(callback.executor(), e -> new ArrayList<>())
           .add(() -> callback.complete(null, error));
     }
-    byExecutor.forEach(HeartbeatSender::runInARow);
+    byExecutor.forEach(HeartbeatSender::runAll);
   }
 
-  private static void runInARow(Executor executor, List<Runnable> callbacks) {
+  private static void runAll(Executor executor, List<Runnable> callbacks) {
     executor.execute(
         () -> {
           for (Runnable callback : callbacks) {
@@ -217,8 +218,8 @@ public final class HeartbeatSender {
   }
 
   /** Returns the number of heartbeats in flight. */
-  int unanswered() {
-    return unanswered.size();
+  int inFlight() {
+    return inFlight.size();
   }
 
   /** Fails the queued heartbeats. Those in flight fail when the connection closes. */
@@ -229,7 +230,7 @@ public final class HeartbeatSender {
       left = waiting;
       waiting = new ArrayList<>();
     }
-    end(left, new RemotingException("the broker is shutting down"));
+    failCallbacks(left, new RemotingException("the broker is shutting down"));
   }
 
   private final class SentFrame implements PeerNetwork.ResponseHandler {
@@ -243,23 +244,23 @@ public final class HeartbeatSender {
     public void onResponse(Frame frame) {
       try {
         RaftResponseHeader header = frame.header(RaftResponseHeader.parser());
-        if (header.getType() != HeartbeatBatch.ANSWERS) {
+        if (header.getType() != HeartbeatBatch.RESPONSES) {
           fail(heartbeats, new RemotingException("response of unknown type " + header.getType()));
           return;
         }
-        answered(HeartbeatBatch.decode(frame.payload()));
+        onResponses(HeartbeatBatch.decode(frame.payload()));
       } catch (MalformedFrameException | InvalidProtocolBufferException e) {
         fail(heartbeats, new RemotingException("malformed response: " + e.getMessage(), e));
         return;
       } finally {
         frame.release();
       }
-      if (heartbeats.stream().anyMatch(h -> unanswered.containsKey(h.number()))) {
-        awaitLateAnswers();
+      if (heartbeats.stream().anyMatch(h -> inFlight.containsKey(h.number()))) {
+        awaitLateResponses();
       }
     }
 
-    private void awaitLateAnswers() {
+    private void awaitLateResponses() {
       try {
         clock.schedule(this::timeOut, millisLeft(heartbeats), TimeUnit.MILLISECONDS);
       } catch (RejectedExecutionException e) {

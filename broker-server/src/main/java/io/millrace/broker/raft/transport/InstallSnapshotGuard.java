@@ -29,7 +29,7 @@ public final class InstallSnapshotGuard {
     this.log = log;
   }
 
-  InstallSnapshotResponse answer(InstallSnapshotRequest request) {
+  InstallSnapshotResponse handle(InstallSnapshotRequest request) {
     long index = request.getMeta().getLastIncludedIndex();
     long term = log.currentTerm();
     boolean current = request.getTerm() >= term;

@@ -69,7 +69,7 @@ public final class NodeMessages implements RaftMessageHandler {
       }
     } else if (request instanceof InstallSnapshotRequest install) {
       if (accepts(sender, install.getServerId(), install.getPeerId(), responder)) {
-        responder.accept(snapshots.answer(install));
+        responder.accept(snapshots.handle(install));
       }
     } else {
       throw new IllegalArgumentException("no handler for " + request.getClass());
@@ -77,9 +77,9 @@ public final class NodeMessages implements RaftMessageHandler {
   }
 
   private void append(AppendEntriesRequest request, Consumer<Message> responder) {
-    String refusal = guard.refusal(request);
-    if (refusal != null) {
-      responder.accept(error(RaftError.EINVAL, refusal));
+    String rejection = guard.validate(request);
+    if (rejection != null) {
+      responder.accept(error(RaftError.EINVAL, rejection));
       return;
     }
     if (!diskSpace.admitsReplicated(request.getData().size())

@@ -168,7 +168,7 @@ final class PeerRpcClient implements RpcClient {
         request instanceof RequestVoteRequest
             ? Math.max(timeoutMs, MIN_VOTE_TIMEOUT_MILLIS)
             : timeoutMs,
-        new Answer(callback));
+        new CallbackAdapter(callback));
   }
 
   private static void fail(InvokeCallback callback, Throwable error) {
@@ -190,7 +190,7 @@ final class PeerRpcClient implements RpcClient {
         : PeerChannel.PEER_CONTROL;
   }
 
-  private record Answer(InvokeCallback callback) implements PeerNetwork.ResponseHandler {
+  private record CallbackAdapter(InvokeCallback callback) implements PeerNetwork.ResponseHandler {
 
     @Override
     public void onResponse(Frame frame) {

@@ -98,9 +98,9 @@ public final class RaftTransport implements AutoCloseable {
     try {
       switch (header.getType()) {
         case HeartbeatBatch.REQUESTS -> parsed.add(heartbeats.handle(sender, payload, responder));
-        case HeartbeatBatch.ANSWERS -> {
+        case HeartbeatBatch.RESPONSES -> {
           List<HeartbeatBatch.Item> responses = HeartbeatBatch.decode(payload);
-          heartbeatsTo(sender).answered(responses);
+          heartbeatsTo(sender).onResponses(responses);
           responder.respond(
               RaftResponseHeader.newBuilder().setType(header.getType()).build(), null);
         }

@@ -77,18 +77,20 @@ class DecommissionDriverTest {
   @Test
   void limitsConcurrentReassignments() {
     brokers(3, 5);
-    topic("a", A, 2 * DecommissionDriver.AT_ONCE, 1, 2, 3);
+    topic("a", A, 2 * DecommissionDriver.MAX_CONCURRENT_MOVES, 1, 2, 3);
     commit(MetadataCommands.setDraining(3, true));
-    assertThat(next()).hasSize(DecommissionDriver.AT_ONCE + 1).containsKey(RaftGroupId.METADATA);
+    assertThat(next())
+        .hasSize(DecommissionDriver.MAX_CONCURRENT_MOVES + 1)
+        .containsKey(RaftGroupId.METADATA);
     assertThat(next()).isEmpty();
   }
 
   @Test
   void redirectsAReassignmentToADrainingBroker() {
     brokers(3, 5);
-    topic("a", A, DecommissionDriver.AT_ONCE + 5, 1, 2, 3);
+    topic("a", A, DecommissionDriver.MAX_CONCURRENT_MOVES + 5, 1, 2, 3);
     Map<RaftGroupId, List<Integer>> moves = new TreeMap<>();
-    for (int p = 0; p < DecommissionDriver.AT_ONCE + 5; p++) {
+    for (int p = 0; p < DecommissionDriver.MAX_CONCURRENT_MOVES + 5; p++) {
       moves.put(new RaftGroupId(A, p), List.of(1, 2, 4));
     }
     commit(MetadataCommands.setTargets(metadata.truth(), moves));
@@ -100,9 +102,9 @@ class DecommissionDriverTest {
   @Test
   void unavailablePartitionsDoNotBlockOthers() {
     brokers(3, 5);
-    topic("a", A, 2 * DecommissionDriver.AT_ONCE, 4);
+    topic("a", A, 2 * DecommissionDriver.MAX_CONCURRENT_MOVES, 4);
     topic("b", B, 1, 1, 2, 4);
-    for (int p = 0; p < 2 * DecommissionDriver.AT_ONCE; p++) {
+    for (int p = 0; p < 2 * DecommissionDriver.MAX_CONCURRENT_MOVES; p++) {
       leaders.localStopped(A, p);
     }
     away.add(4);

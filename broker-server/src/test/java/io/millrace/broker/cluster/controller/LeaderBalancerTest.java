@@ -154,7 +154,7 @@ class LeaderBalancerTest {
     cluster.scheduler.advance(LeaderBalancer.MOVE_TIMEOUT_MILLIS + LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
     assertThat(moves.get(1).key()).isNotEqualTo(moves.get(0).key());
-    cluster.scheduler.advance(LeaderBalancer.REFUSED_PAUSE_MILLIS);
+    cluster.scheduler.advance(LeaderBalancer.FAILED_PAUSE_MILLIS);
   }
 
   @Test

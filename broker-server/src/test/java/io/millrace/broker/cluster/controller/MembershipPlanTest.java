@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.cluster.FakeCluster;
 import io.millrace.broker.cluster.controller.MembershipPlan.Change;
 import io.millrace.broker.cluster.controller.MembershipPlan.Done;
+import io.millrace.broker.cluster.controller.MembershipPlan.LeaderView;
 import io.millrace.broker.cluster.controller.MembershipPlan.MoveLeader;
 import io.millrace.broker.cluster.controller.MembershipPlan.Report;
-import io.millrace.broker.cluster.controller.MembershipPlan.Situation;
 import io.millrace.broker.cluster.controller.MembershipPlan.Step;
 import io.millrace.broker.cluster.controller.MembershipPlan.Wait;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
@@ -57,7 +57,7 @@ class MembershipPlanTest {
       RaftMember self, Set<RaftMember> voters, PartitionEntry target, RaftMember... running) {
     Set<RaftMember> all = new TreeSet<>(voters);
     all.addAll(Arrays.asList(running));
-    return MembershipPlan.next(new Situation(self, true, voters, set(), target, all, all));
+    return MembershipPlan.next(new LeaderView(self, true, voters, set(), target, all, all));
   }
 
   private static final RaftMember B1 = m(1, 0);
@@ -94,7 +94,7 @@ class MembershipPlanTest {
   void addsALearnerWhileAVoterIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 1));
     Set<RaftMember> up = set(B1, B2, m(4, 1));
-    Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
+    Step step = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up));
     assertThat(step).isInstanceOf(Change.class);
     assertThat(((Change) step).voters()).containsExactlyInAnyOrder(B1, B2, B3);
     assertThat(((Change) step).learners()).containsExactly(m(4, 1));
@@ -114,7 +114,7 @@ class MembershipPlanTest {
     Set<RaftMember> voters = set(B1, B2, m(4, 1));
     Step step =
         MembershipPlan.next(
-            new Situation(B1, true, voters, set(), target, voters, set(B1, m(4, 1))));
+            new LeaderView(B1, true, voters, set(), target, voters, set(B1, m(4, 1))));
     assertThat(step).isEqualTo(new Wait("for [b2:0] to receive the current configuration"));
   }
 
@@ -122,7 +122,7 @@ class MembershipPlanTest {
   void waitsForARemainingVoterThatIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B3, m(4, 1));
-    Step step = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up));
+    Step step = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up));
     assertThat(step).isInstanceOf(Wait.class);
   }
 
@@ -131,7 +131,7 @@ class MembershipPlanTest {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B2, m(3, 1));
     assertVoters(
-        MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, up, up)),
+        MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up)),
         B1,
         B2,
         m(3, 1));
@@ -149,7 +149,7 @@ class MembershipPlanTest {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     assertThat(
             MembershipPlan.next(
-                new Situation(
+                new LeaderView(
                     B1, false, FOUNDERS, set(), target, set(B1, m(4, 1)), set(B1, m(4, 1)))))
         .isInstanceOf(Wait.class);
   }
@@ -199,12 +199,13 @@ class MembershipPlanTest {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), learner(3, 0));
     Set<RaftMember> all = set(B1, B2, B3, m(4, 1));
     Step first =
-        MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(m(4, 1)), target, all, all));
+        MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(m(4, 1)), target, all, all));
     assertThat(first).isEqualTo(new Change(new ArrayList<>(FOUNDERS), List.of()));
-    Step second = MembershipPlan.next(new Situation(B1, true, FOUNDERS, set(), target, all, all));
+    Step second = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, all, all));
     assertVoters(second, B1, B2, m(4, 1));
     Step third =
-        MembershipPlan.next(new Situation(B1, true, set(B1, B2, m(4, 1)), set(), target, all, all));
+        MembershipPlan.next(
+            new LeaderView(B1, true, set(B1, B2, m(4, 1)), set(), target, all, all));
     assertThat(((Change) third).learners()).containsExactly(B3);
   }
 

@@ -54,29 +54,29 @@ class AppendEntriesGuardTest {
 
   @Test
   void acceptsEntriesMatchingTheAppliedLog() {
-    assertThat(guard.refusal(request(2, 1, 1, 1L, 2L, 2L).build())).isNull();
+    assertThat(guard.validate(request(2, 1, 1, 1L, 2L, 2L).build())).isNull();
     assertThat(divergences).isEmpty();
   }
 
   @Test
   void anotherTermAtAnAppliedEntryIsDivergence() {
-    String refusal = guard.refusal(request(3, 2, 1, 3L).build());
-    assertThat(refusal)
+    String rejection = guard.validate(request(3, 2, 1, 3L).build());
+    assertThat(rejection)
         .contains("entry 3 is committed here in term 2")
         .contains("has it in term 3")
         .contains("b2:0:0");
-    assertThat(divergences).containsExactly(refusal);
+    assertThat(divergences).containsExactly(rejection);
   }
 
   @Test
   void anotherTermBeforeTheFirstEntryIsDivergenceToo() {
-    assertThat(guard.refusal(request(3, 3, 1).build())).contains("entry 3");
+    assertThat(guard.validate(request(3, 3, 1).build())).contains("entry 3");
     assertThat(divergences).hasSize(1);
   }
 
   @Test
   void aConflictAboveTheAppliedIndexIsOrdinaryRaft() {
-    assertThat(guard.refusal(request(3, 3, 2, 3L).build())).isNull();
+    assertThat(guard.validate(request(3, 3, 2, 3L).build())).isNull();
     assertThat(divergences).isEmpty();
   }
 
@@ -84,14 +84,14 @@ class AppendEntriesGuardTest {
   @Test
   void unflushedReplacementIsNotDivergence() {
     newest.put(3L, 3L);
-    assertThat(guard.refusal(request(3, 2, 1, 3L).build())).isNull();
+    assertThat(guard.validate(request(3, 2, 1, 3L).build())).isNull();
     assertThat(divergences).isEmpty();
-    assertThat(guard.refusal(request(4, 2, 1, 4L).build())).contains("committed here in term 3");
+    assertThat(guard.validate(request(4, 2, 1, 4L).build())).contains("committed here in term 3");
   }
 
   @Test
   void aStaleLeaderIsLeftToJRaft() {
-    assertThat(guard.refusal(request(1, 2, 1, 1L).build())).isNull();
+    assertThat(guard.validate(request(1, 2, 1, 1L).build())).isNull();
     assertThat(divergences).isEmpty();
   }
 
@@ -100,18 +100,18 @@ class AppendEntriesGuardTest {
     ByteBuffer batch = ControlBatch.encode(ControlType.NO_OP.code(), new byte[] {1, 2, 3});
     AppendEntriesRequest.Builder whole = request(2, 4, 2);
     whole.addEntries(data(2, batch.remaining())).setData(ByteString.copyFrom(batch.duplicate()));
-    assertThat(guard.refusal(whole.build())).isNull();
+    assertThat(guard.validate(whole.build())).isNull();
 
     for (int bit = 17 * 8; bit < batch.remaining() * 8; bit++) {
-      byte[] damaged = new byte[batch.remaining()];
-      batch.duplicate().get(damaged);
-      damaged[bit / 8] ^= (byte) (1 << bit % 8);
+      byte[] corrupt = new byte[batch.remaining()];
+      batch.duplicate().get(corrupt);
+      corrupt[bit / 8] ^= (byte) (1 << bit % 8);
       AppendEntriesRequest request =
           request(2, 4, 2)
-              .addEntries(data(2, damaged.length))
-              .setData(ByteString.copyFrom(damaged))
+              .addEntries(data(2, corrupt.length))
+              .setData(ByteString.copyFrom(corrupt))
               .build();
-      assertThat(guard.refusal(request)).as("bit %d", bit).contains("entry 5 was corrupted");
+      assertThat(guard.validate(request)).as("bit %d", bit).contains("entry 5 was corrupted");
     }
     assertThat(divergences).isEmpty();
   }
@@ -123,7 +123,7 @@ class AppendEntriesGuardTest {
             .addEntries(data(2, 100))
             .setData(ByteString.copyFrom(new byte[99]))
             .build();
-    assertThat(guard.refusal(request)).contains("claims 100 bytes, 99 are left");
+    assertThat(guard.validate(request)).contains("claims 100 bytes, 99 are left");
   }
 
   /** As the decoder makes it, the data can be any part of a larger array. */

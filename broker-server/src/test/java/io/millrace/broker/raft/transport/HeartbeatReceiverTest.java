@@ -64,13 +64,13 @@ class HeartbeatReceiverTest {
   }
 
   private static Map<Long, Message> byNumber(ByteBuf payload) {
-    Map<Long, Message> answers = new TreeMap<>();
+    Map<Long, Message> byNumber = new TreeMap<>();
     try {
-      HeartbeatBatch.decode(payload).forEach(i -> answers.put(i.number(), i.message()));
+      HeartbeatBatch.decode(payload).forEach(i -> byNumber.put(i.number(), i.message()));
     } catch (InvalidProtocolBufferException e) {
       throw new AssertionError(e);
     }
-    return answers;
+    return byNumber;
   }
 
   private static AppendEntriesRequest heartbeat(String group, long term) {
@@ -93,21 +93,21 @@ class HeartbeatReceiverTest {
   }
 
   private void addGroup(String group) {
-    addGroup(group, (request, answer) -> answer.accept(success(request)));
+    addGroup(group, (request, reply) -> reply.accept(success(request)));
   }
 
   private interface Behaviour {
-    void handle(Message request, Consumer<Message> answer);
+    void handle(Message request, Consumer<Message> reply);
   }
 
   private void addGroup(String group, Behaviour behaviour) {
     requests.add(
         group,
-        (sender, request, answer) -> {
+        (sender, request, reply) -> {
           handled
               .computeIfAbsent(group, g -> Collections.synchronizedList(new ArrayList<>()))
               .add(sender + " term " + ((AppendEntriesRequest) request).getTerm());
-          behaviour.handle(request, answer);
+          behaviour.handle(request, reply);
         });
   }
 
@@ -120,13 +120,13 @@ class HeartbeatReceiverTest {
         LEADER,
         RaftHeader.newBuilder().setType(HeartbeatBatch.REQUESTS).build(),
         payload,
-        (header, answers) -> {
-          if (header.getType() == HeartbeatBatch.ANSWERS) {
-            responses.add(byNumber(answers));
+        (header, byNumber) -> {
+          if (header.getType() == HeartbeatBatch.RESPONSES) {
+            responses.add(byNumber(byNumber));
           } else {
             responses.add(Map.of(-1L, ErrorResponse.getDefaultInstance()));
           }
-          answers.release();
+          byNumber.release();
         });
   }
 
@@ -142,7 +142,7 @@ class HeartbeatReceiverTest {
       items[i] = item(1000 + i, heartbeat("g" + i, i));
     }
     receive(items);
-    await().until(() -> answers() == 100);
+    await().until(() -> responseCount() == 100);
     // A pause longer than the window makes some responses late.
     assertThat(responses).hasSize(1);
     for (int i = 0; i < items.length; i++) {
@@ -152,7 +152,7 @@ class HeartbeatReceiverTest {
     assertThat(requests.parsedCount()).isEqualTo(100);
   }
 
-  private int answers() {
+  private int responseCount() {
     return sizes(responses) + sizes(late);
   }
 
@@ -165,13 +165,13 @@ class HeartbeatReceiverTest {
     CountDownLatch go = new CountDownLatch(1);
     addGroup(
         "busy",
-        (request, answer) -> {
+        (request, reply) -> {
           try {
             go.await();
           } catch (InterruptedException e) {
             throw new IllegalStateException(e);
           }
-          answer.accept(success(request));
+          reply.accept(success(request));
         });
     HeartbeatBatch.Item[] items = new HeartbeatBatch.Item[40];
     for (int i = 0; i < items.length - 1; i++) {
@@ -181,11 +181,11 @@ class HeartbeatReceiverTest {
     // The busy group is last in its pool task, so the groups before it must not wait.
     items[items.length - 1] = item(39, heartbeat("busy", 39));
     receive(items);
-    await().until(() -> answers() == 39);
+    await().until(() -> responseCount() == 39);
     assertThat(responses).hasSize(1);
     assertThat(responses.get(0)).doesNotContainKey(39L);
     go.countDown();
-    await().until(() -> answers() == 40);
+    await().until(() -> responseCount() == 40);
     Map<Long, Message> last = late.get(late.size() - 1);
     assertThat(last.get(39L)).isEqualTo(success(heartbeat("busy", 39)));
     assertThat(responses).hasSize(1);
@@ -216,13 +216,13 @@ class HeartbeatReceiverTest {
     addGroup("good");
     addGroup(
         "stopping",
-        (request, answer) -> {
-          answer.accept(success(request)); // JRaft can respond and then throw.
+        (request, reply) -> {
+          reply.accept(success(request)); // JRaft can respond and then throw.
           throw new IllegalStateException("expected by the test");
         });
     addGroup(
         "faulty",
-        (request, answer) -> {
+        (request, reply) -> {
           throw new ArithmeticException("expected by the test");
         });
     AppendEntriesRequest probe = heartbeat("good", 4).toBuilder().setData(ByteString.EMPTY).build();
@@ -232,7 +232,7 @@ class HeartbeatReceiverTest {
         item(3, heartbeat("faulty", 3)),
         item(4, probe),
         item(5, heartbeat("good", 5)));
-    await().until(() -> answers() == 5);
+    await().until(() -> responseCount() == 5);
     Map<Long, Message> all = new TreeMap<>();
     responses.forEach(all::putAll);
     late.forEach(all::putAll);
@@ -273,21 +273,21 @@ class HeartbeatReceiverTest {
           }
         },
         60_000);
-    await().until(() -> toLeader.unanswered() == 1);
-    List<Integer> answered = new ArrayList<>();
+    await().until(() -> toLeader.inFlight() == 1);
+    List<Integer> responseTypes = new ArrayList<>();
     ByteBuf payload =
         HeartbeatBatch.encode(
             UnpooledByteBufAllocator.DEFAULT, List.of(item(1, success(heartbeat("g", 9)))));
     requests.handle(
         LEADER,
-        RaftHeader.newBuilder().setType(HeartbeatBatch.ANSWERS).build(),
+        RaftHeader.newBuilder().setType(HeartbeatBatch.RESPONSES).build(),
         payload,
         (header, nothing) -> {
           assertThat(nothing).isNull();
-          answered.add(header.getType());
+          responseTypes.add(header.getType());
         });
     assertThat(taken).containsExactly(success(heartbeat("g", 9)));
-    assertThat(answered).containsExactly(HeartbeatBatch.ANSWERS);
+    assertThat(responseTypes).containsExactly(HeartbeatBatch.RESPONSES);
     assertThat(payload.refCnt()).isZero();
   }
 }

@@ -48,8 +48,8 @@ class HeartbeatSenderTest {
       long timeoutMillis,
       PeerNetwork.ResponseHandler handler) {
 
-    void answer(List<HeartbeatBatch.Item> answers) {
-      handler.onResponse(response(HeartbeatBatch.ANSWERS, answers));
+    void reply(List<HeartbeatBatch.Item> replies) {
+      handler.onResponse(response(HeartbeatBatch.RESPONSES, replies));
     }
   }
 
@@ -114,7 +114,7 @@ class HeartbeatSenderTest {
         .build();
   }
 
-  private static HeartbeatBatch.Item answer(HeartbeatBatch.Item request) {
+  private static HeartbeatBatch.Item reply(HeartbeatBatch.Item request) {
     return new HeartbeatBatch.Item(
         request.number(),
         AppendEntriesResponse.newBuilder()
@@ -124,9 +124,9 @@ class HeartbeatSenderTest {
   }
 
   /** A response frame as the decoder makes it. */
-  private static Frame response(int type, List<HeartbeatBatch.Item> answers) {
+  private static Frame response(int type, List<HeartbeatBatch.Item> replies) {
     EmbeddedChannel channel = new EmbeddedChannel(new FrameDecoder(() -> 1 << 20));
-    ByteBuf payload = HeartbeatBatch.encode(UnpooledByteBufAllocator.DEFAULT, answers);
+    ByteBuf payload = HeartbeatBatch.encode(UnpooledByteBufAllocator.DEFAULT, replies);
     channel.writeInbound(
         Frames.encode(
             UnpooledByteBufAllocator.DEFAULT,
@@ -160,12 +160,12 @@ class HeartbeatSenderTest {
     assertThat(frames).hasSizeLessThan(20);
     assertThat(frames).allMatch(f -> f.header().getType() == HeartbeatBatch.REQUESTS);
     for (Sent frame : List.copyOf(frames)) {
-      frame.answer(frame.items().stream().map(HeartbeatSenderTest::answer).toList());
+      frame.reply(frame.items().stream().map(HeartbeatSenderTest::reply).toList());
     }
     for (int i = 0; i < 100; i++) {
       assertThat(callbacks.get(i).ends).containsExactly("term " + (i + 1));
     }
-    assertThat(sender.unanswered()).isZero();
+    assertThat(sender.inFlight()).isZero();
   }
 
   @Test
@@ -207,33 +207,33 @@ class HeartbeatSenderTest {
     await().until(() -> frames.stream().mapToInt(f -> f.items().size()).sum() == 2);
     List<HeartbeatBatch.Item> items =
         List.copyOf(frames).stream().flatMap(f -> f.items().stream()).toList();
-    frames.get(0).answer(List.of(answer(items.get(0))));
+    frames.get(0).reply(List.of(reply(items.get(0))));
     assertThat(early.ends).containsExactly("term 1");
     assertThat(late.ends).isEmpty();
-    sender.answered(List.of(answer(items.get(0)), answer(items.get(1)), answer(items.get(1))));
+    sender.onResponses(List.of(reply(items.get(0)), reply(items.get(1)), reply(items.get(1))));
     assertThat(early.ends).containsExactly("term 1");
     assertThat(late.ends).containsExactly("term 2");
-    sender.answered(List.of(new HeartbeatBatch.Item(99, answer(items.get(0)).message())));
+    sender.onResponses(List.of(new HeartbeatBatch.Item(99, reply(items.get(0)).message())));
   }
 
   @Test
   void aHeartbeatThatIsMissingInTheResponseTimesOutByItself() {
-    Callback answered = send(1, 300);
+    Callback replied = send(1, 300);
     Callback missing = send(2, 300);
     await().until(() -> frames.stream().mapToInt(f -> f.items().size()).sum() == 2);
     for (Sent frame : List.copyOf(frames)) {
-      frame.answer(
+      frame.reply(
           frame.items().stream()
               .filter(i -> ((AppendEntriesRequest) i.message()).getTerm() == 1)
-              .map(HeartbeatSenderTest::answer)
+              .map(HeartbeatSenderTest::reply)
               .toList());
     }
     await().until(() -> !missing.ends.isEmpty());
     assertThat(missing.ends).containsExactly("InvokeTimeoutException");
     // The timeouts of a frame count from its first heartbeat.
-    assertThat(missing.endedNanos - answered.begunNanos)
+    assertThat(missing.endedNanos - replied.begunNanos)
         .isGreaterThanOrEqualTo(TimeUnit.MILLISECONDS.toNanos(290));
-    assertThat(answered.ends).containsExactly("term 1");
+    assertThat(replied.ends).containsExactly("term 1");
   }
 
   @Test
@@ -253,7 +253,7 @@ class HeartbeatSenderTest {
   void failsOnAnUnexpectedResponseType() {
     Callback callback = send(1, LONG_MILLIS);
     frame(0)
-        .answer(
+        .reply(
             List.of(
                 new HeartbeatBatch.Item(
                     frame(0).items().get(0).number(),
@@ -319,11 +319,11 @@ class HeartbeatSenderTest {
             for (HeartbeatBatch.Item item : items) {
               int own = random.nextInt(10);
               if (own < 6) {
-                inTime.add(answer(item));
+                inTime.add(reply(item));
               } else if (own < 9) {
-                late.add(answer(item));
+                late.add(reply(item));
                 if (own == 8) {
-                  late.add(answer(item));
+                  late.add(reply(item));
                 }
               }
             }
@@ -342,13 +342,13 @@ class HeartbeatSenderTest {
                     TimeUnit.MILLISECONDS);
             default ->
                 clock.schedule(
-                    () -> handler.onResponse(response(HeartbeatBatch.ANSWERS, inTime)),
+                    () -> handler.onResponse(response(HeartbeatBatch.RESPONSES, inTime)),
                     fate,
                     TimeUnit.MILLISECONDS);
           }
           // Late responses also arrive for lost and expired frames.
           clock.schedule(
-              () -> under[0].answered(late), fate * timeoutMillis / 5, TimeUnit.MILLISECONDS);
+              () -> under[0].onResponses(late), fate * timeoutMillis / 5, TimeUnit.MILLISECONDS);
         };
     under[0] = new HeartbeatSender(link, clock);
     List<Callback> callbacks = new ArrayList<>();
@@ -385,7 +385,7 @@ class HeartbeatSenderTest {
           .containsAnyOf("term " + i, "InvokeTimeoutException", "RemotingException");
     }
     assertThat(callbacks).anyMatch(c -> c.ends.get(0).startsWith("term"));
-    assertThat(under[0].unanswered()).isZero();
+    assertThat(under[0].inFlight()).isZero();
   }
 
   @Test
@@ -416,23 +416,23 @@ class HeartbeatSenderTest {
             UnpooledByteBufAllocator.DEFAULT, List.of(new HeartbeatBatch.Item(1, heartbeat)));
     for (int length = 1; length < whole.readableBytes(); length++) {
       ByteBuf cut = whole.copy(0, length);
-      assertRefused(cut);
+      assertRejected(cut);
     }
     ByteBuf otherType = whole.copy();
     otherType.setByte(1, 77);
-    assertRefused(otherType);
+    assertRejected(otherType);
     ByteBuf longer = whole.copy();
     longer.setByte(2, longer.getByte(2) - 1);
-    assertRefused(longer);
+    assertRejected(longer);
     whole.release();
     List<HeartbeatBatch.Item> many = new ArrayList<>();
     for (int i = 0; i <= HeartbeatBatch.MAX_ITEMS; i++) {
       many.add(new HeartbeatBatch.Item(i, heartbeat));
     }
-    assertRefused(HeartbeatBatch.encode(UnpooledByteBufAllocator.DEFAULT, many));
+    assertRejected(HeartbeatBatch.encode(UnpooledByteBufAllocator.DEFAULT, many));
   }
 
-  private static void assertRefused(ByteBuf payload) {
+  private static void assertRejected(ByteBuf payload) {
     try {
       org.assertj.core.api.Assertions.assertThatThrownBy(() -> HeartbeatBatch.decode(payload))
           .isInstanceOf(InvalidProtocolBufferException.class);

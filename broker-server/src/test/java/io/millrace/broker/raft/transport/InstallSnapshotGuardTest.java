@@ -33,8 +33,8 @@ class InstallSnapshotGuardTest {
             }
           });
 
-  private InstallSnapshotResponse answer(long leaderTerm, long index, long term) {
-    return guard.answer(
+  private InstallSnapshotResponse response(long leaderTerm, long index, long term) {
+    return guard.handle(
         InstallSnapshotRequest.newBuilder()
             .setGroupId("g")
             .setServerId("b1:0:0")
@@ -48,7 +48,7 @@ class InstallSnapshotGuardTest {
 
   @Test
   void aReplicaThatLacksTheEntryIsTooFarBehind() {
-    InstallSnapshotResponse response = answer(4, 80, 3);
+    InstallSnapshotResponse response = response(4, 80, 3);
     assertThat(response.getSuccess()).isFalse();
     assertThat(behind).singleElement().asString().contains("entry 80");
   }
@@ -56,7 +56,7 @@ class InstallSnapshotGuardTest {
   @Test
   void succeedsAfterAResync() {
     lastIndex = 120;
-    InstallSnapshotResponse response = answer(5, 80, 3);
+    InstallSnapshotResponse response = response(5, 80, 3);
     assertThat(response.getSuccess()).isTrue();
     assertThat(response.getTerm()).isEqualTo(5);
     assertThat(behind).isEmpty();
@@ -64,7 +64,7 @@ class InstallSnapshotGuardTest {
 
   @Test
   void ignoresAStaleLeader() {
-    InstallSnapshotResponse response = answer(3, 80, 3);
+    InstallSnapshotResponse response = response(3, 80, 3);
     assertThat(response.getSuccess()).isFalse();
     assertThat(response.getTerm()).isEqualTo(4);
     assertThat(behind).isEmpty();

@@ -52,9 +52,9 @@ class PeerRpcClientTest {
   /** JRaft would never send anything to that follower again. */
   @Test
   void reportsSendFailuresThroughTheCallback() {
-    CompletableFuture<Throwable> told = new CompletableFuture<>();
-    send(2, HEARTBEAT, (response, error) -> told.complete(error));
-    assertThat(told.join()).isInstanceOf(RemotingException.class);
+    CompletableFuture<Throwable> reported = new CompletableFuture<>();
+    send(2, HEARTBEAT, (response, error) -> reported.complete(error));
+    assertThat(reported.join()).isInstanceOf(RemotingException.class);
   }
 
   /** JRaft reads a lagging follower's next entries from disk in the response callback. */

@@ -30,7 +30,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 /** Create, delete and describe as a client sees them. */
-class TopicAdminTest {
+class ClusterMetadataTest {
 
   private static CreateTopicRequest create(String name, int partitions, int replicas) {
     return CreateTopicRequest.newBuilder()
@@ -335,7 +335,7 @@ class TopicAdminTest {
         cluster.node(2).metadata.createTopic(create("orders", 1, 3));
     CompletableFuture<DeleteTopicResponse> deleted =
         cluster.node(2).metadata.deleteTopic(delete("orders"));
-    cluster.scheduler.advance(CommandSubmitter.CLIENT_PATIENCE_MILLIS - 1);
+    cluster.scheduler.advance(CommandSubmitter.CLIENT_LEADER_WAIT_MILLIS - 1);
     assertThat(created).isNotDone();
     cluster.scheduler.advance(CommandSubmitter.RETRY_MILLIS + 1);
     assertError(

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 @Timeout(30)
-class ReconcilerThreadTest {
+class ReconcilerLoopTest {
 
   private static final UUID ORDERS = new UUID(7, 1);
 
