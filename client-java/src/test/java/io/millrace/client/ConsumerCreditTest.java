@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Free credit is used, whatever else is in hand or kept back. */
+/** Credit is shared fairly, used fully and never exceeded. */
 class ConsumerCreditTest extends ConsumerFixture {
 
   private void produceBatches(String topic, int partition, int from, int count, int perBatch) {
@@ -41,7 +41,7 @@ class ConsumerCreditTest extends ConsumerFixture {
     }
   }
 
-  /** So many are in hand until the client has decided about its next fetch. */
+  /** Returns a handler that proceeds only when this many records are being handled at once. */
   private RecordHandler<byte[], byte[]> together(int records) {
     CyclicBarrier all = new CyclicBarrier(records);
     return record -> {
@@ -104,12 +104,9 @@ class ConsumerCreditTest extends ConsumerFixture {
     assertThat(Arrays.stream(counts)).allSatisfy(count -> assertThat(count).isBetween(25, 75));
   }
 
-  /**
-   * Ends of batches are kept back in two partitions whose leaders were two brokers and become one;
-   * of the first one nine handlers hang.
-   */
+  /** Two partitions with buffered records end up on one broker while nine handlers hang. */
   @Test
-  void whatIsKeptBackInTwoPartitionsOfABrokerGoesOnWithOneCredit() {
+  void bufferedRecordsProgressWithOneFreeCredit() {
     CountDownLatch hung = new CountDownLatch(1);
     Semaphore others = new Semaphore(0);
     AtomicInteger inside = new AtomicInteger();
@@ -139,7 +136,7 @@ class ConsumerCreditTest extends ConsumerFixture {
               return all && seen.contains("v100");
             });
     cluster.moveLeader("t", 1, cluster.leader("t", 0));
-    // The producer finds the new leader, and the consumer knows it from there.
+    // The producer discovers the new leader and updates the shared metadata.
     produceOneBatch(1, 109, 1);
 
     int fetches = cluster.seen(ApiKind.FETCH).size();
@@ -152,9 +149,9 @@ class ConsumerCreditTest extends ConsumerFixture {
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 110));
   }
 
-  /** A long poll is 500 ms, and one for every ten records would take 50 s. */
+  /** Waiting for a 500 ms long poll after every ten records would take 50 s. */
   @Test
-  void aPartitionAtItsCapGoesOnAsSoonAsItHasRoom() {
+  void partitionAtItsLimitResumesWhenCreditIsReleased() {
     produceBatches("one", 0, 0, 1_000, 5);
     Subscription consumer =
         client.subscribe(
@@ -165,9 +162,9 @@ class ConsumerCreditTest extends ConsumerFixture {
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
   }
 
-  /** Others of their broker have nothing, and a fetch waits there for them. */
+  /** A long poll for the broker's idle partitions is in flight. */
   @Test
-  void partitionsAtTheirCapDoNotWaitForOthersOfTheirBroker() {
+  void busyPartitionsDoNotWaitForIdleOnes() {
     cluster.createTopic("twelve", 12);
     produceBatches("twelve", 0, 0, 300, 5);
     produceBatches("twelve", 3, 300, 300, 5);

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Topics that may hold so many bytes and no more, and delete nothing by themselves. */
+/** Tests topics with a maximum partition size. */
 @Timeout(240)
 class ByteLimitIT {
 
@@ -63,7 +63,7 @@ class ByteLimitIT {
     }
   }
 
-  /** Sends one record; the refusal, or null if it was stored. */
+  /** Sends one record and returns the error, or null if it was stored. */
   private MillraceException send(Producer<byte[], byte[]> producer) throws Exception {
     byte[] value = new byte[VALUE_BYTES];
     random.nextBytes(value);
@@ -125,22 +125,22 @@ class ByteLimitIT {
   }
 
   @Test
-  void aFullPartitionIsReadAndDeletedFromAndTakesRecordsAgain() throws Exception {
+  void fullPartitionAcceptsWritesAgainAfterDeletion() throws Exception {
     create(
         TopicSpec.builder(TOPIC).partitions(1).replicas(3).maxPartitionBytes(LIMIT_BYTES).build());
     try (MillraceClient client = connect()) {
       int acknowledged = produceUntilRefused(client);
       assertThat(acknowledged * (long) VALUE_BYTES)
-          .as("nearly all of the limit is of use")
+          .as("nearly all of the limit is usable")
           .isGreaterThan(LIMIT_BYTES * 9L / 10);
       for (int id : cluster.ids()) {
         assertThat(bytes(id))
-            .as("bytes on broker %d, with the entries of Raft", id)
+            .as("bytes on broker %d, including Raft entries", id)
             .isLessThan(LIMIT_BYTES + OTHER_ENTRIES_BYTES);
       }
       assertThat(endOfReading(client)).isEqualTo(acknowledged);
 
-      // The next leader keeps to it from its first moment on.
+      // A new leader enforces the limit immediately.
       int leader = cluster.leaderOf(TOPIC, 0);
       cluster.stop(leader);
       cluster.await("leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
@@ -151,19 +151,21 @@ class ByteLimitIT {
           .admin()
           .deleteRecords(new TopicPartition(TOPIC, 0), acknowledged / 2)
           .get(30, TimeUnit.SECONDS);
-      cluster.await("room after a deletion", WAIT_MILLIS, () -> takesRecords(client));
+      cluster.await(
+          "a successful write after the deletion", WAIT_MILLIS, () -> takesRecords(client));
 
       produceUntilRefused(client);
       client
           .admin()
           .alterTopic(TOPIC, TopicChange.builder().maxPartitionBytes(2L * LIMIT_BYTES).build())
           .get(30, TimeUnit.SECONDS);
-      cluster.await("room under a higher limit", WAIT_MILLIS, () -> takesRecords(client));
+      cluster.await(
+          "a successful write with the higher limit", WAIT_MILLIS, () -> takesRecords(client));
     }
   }
 
   @Test
-  void retentionMakesRoomByItself() throws Exception {
+  void retentionFreesSpaceForWaitingProducer() throws Exception {
     create(
         TopicSpec.builder(TOPIC)
             .partitions(1)
@@ -175,7 +177,7 @@ class ByteLimitIT {
         Producer<byte[], byte[]> producer =
             client.producer(
                 ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
-      // More than fits: whoever waits is served when the first have become old.
+      // The excess records are accepted once the first ones expire.
       for (int i = 0; i < 2 * LIMIT_BYTES / VALUE_BYTES; i++) {
         assertThat(send(producer)).isNull();
       }

@@ -38,7 +38,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Records go, on every replica and from the disks, and whoever is overtaken is told. */
+/** Retention deletes records from every replica's disk and reports the loss to readers. */
 @Timeout(240)
 class RetentionIT {
 
@@ -70,8 +70,6 @@ class RetentionIT {
     cluster.close();
   }
 
-  // ----------------------------------------------------------------------------------- by time
-
   @Test
   void anIdleTopicIsEmptiedWithinTheStatedBoundOnEveryReplicaAndDisk() throws Exception {
     int retentionMillis = 10_000;
@@ -86,15 +84,17 @@ class RetentionIT {
     long last = System.nanoTime();
     assertThat(earliest()).isZero();
 
-    cluster.await("the records to go", WAIT_MILLIS, () -> earliestOrElse(0) == 50);
+    cluster.await("the records to expire", WAIT_MILLIS, () -> earliestOrElse(0) == 50);
     long now = System.nanoTime();
-    assertThat(millis(now - first)).as("not before their time").isGreaterThan(retentionMillis);
-    // Retention, a tenth of it for a segment, a second for log time, a look; and a slow machine.
+    assertThat(millis(now - first))
+        .as("not before the retention time")
+        .isGreaterThan(retentionMillis);
+    // Retention time + segment time + log time resolution + check interval + slack.
     assertThat(millis(now - last)).isLessThan(retentionMillis + 1000 + 1000 + CHECK_MILLIS + 2000);
 
     for (int id : cluster.ids()) {
       cluster.await(
-          "files of broker " + id + " to go",
+          "files of broker " + id + " to be deleted",
           DELETE_DELAY_MILLIS + 5000,
           () -> replica(id).getSegments() == 1 && logFiles(id).size() == 1);
       assertThat(replica(id).getLogStartOffset()).isEqualTo(50);
@@ -108,8 +108,6 @@ class RetentionIT {
     assertThat(latest()).isEqualTo(50);
     assertThat(produce(1, 10).offset()).isEqualTo(50);
   }
-
-  // ----------------------------------------------------------------------------------- by size
 
   @Test
   void aCappedTopicKeepsItsSizeUnderLoad() throws Exception {
@@ -147,21 +145,19 @@ class RetentionIT {
     assertThat(latest()).isEqualTo(receipts.size());
     for (int id : cluster.ids()) {
       cluster.await(
-          "files of broker " + id + " to go",
+          "files of broker " + id + " to be deleted",
           10_000,
           () -> bytesOnDisk(id) <= cap * 81 / 100 + 2 * segment);
     }
   }
 
-  // ------------------------------------------------------------------------------------ on command
-
   @Test
-  void deletedRecordsStayDeletedWhenEverythingIsStartedAgain() throws Exception {
+  void deletionSurvivesClusterRestart() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 10_000);
     assertThat(delete(25)).isEqualTo(25);
     assertThat(earliest()).isEqualTo(25);
-    assertThat(delete(10)).as("gone already").isEqualTo(25);
+    assertThat(delete(10)).as("already deleted").isEqualTo(25);
     assertThatThrownBy(() -> delete(41))
         .isInstanceOf(MillraceException.class)
         .hasMessageContaining("high watermark 40")
@@ -186,7 +182,7 @@ class RetentionIT {
   }
 
   @Test
-  void whoIsOvertakenIsToldExactlyHowManyRecordsAreGone() throws Exception {
+  void reportsExactNumberOfLostRecords() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 5_000);
     ReaderConfig config = ReaderConfig.builder().prefetch(5).build();
@@ -226,14 +222,12 @@ class RetentionIT {
     }
   }
 
-  // ------------------------------------------------------------------------------- what JRaft does
-
   /**
-   * JRaft's own choice of a snapshot would take from its leader what the log still has; see {@code
-   * PrefixRelease}.
+   * JRaft's default snapshot index would hide entries that are still in the log. See {@code
+   * PrefixTruncator}.
    */
   @Test
-  void aFollowerThatMissedOnlyWhatTheLogStillHasIsServedFromIt() throws Exception {
+  void followerCatchesUpFromRetainedEntries() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 10_000);
     int away = follower();
@@ -252,11 +246,11 @@ class RetentionIT {
         WAIT_MILLIS,
         () -> replica(away).getHighWatermark() == 120);
     assertThat(replica(away).getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
-    cluster.await("its files to go", WAIT_MILLIS, () -> replica(away).getFirstIndex() > 10);
+    cluster.await("its files to be deleted", WAIT_MILLIS, () -> replica(away).getFirstIndex() > 10);
     assertThat(replica(away).getLogStartOffset()).isEqualTo(35);
   }
 
-  /** A null snapshot, or an entry that is missing, would end the leader instead. */
+  /** A null snapshot or a missing entry would stop the leader. */
   @Test
   void aFollowerThatIsTooFarBehindDoesNotHarmItsLeader() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
@@ -281,13 +275,13 @@ class RetentionIT {
     assertThat(replica(away).getLogStartOffset()).isEqualTo(60);
     try (Stream<Path> files = Files.walk(cluster.dataDirectory(away))) {
       assertThat(files.filter(f -> f.getFileName().toString().startsWith("aside-")))
-          .as("nothing that retention has removed takes room")
+          .as("deleted records use no space")
           .isEmpty();
     }
   }
 
   @Test
-  void aFollowerIsRefilledFromALogThatHoldsNothing() throws Exception {
+  void resyncsFollowerFromEmptyLog() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(20, 10_000);
     int away = follower();
@@ -300,7 +294,7 @@ class RetentionIT {
     cluster.start(away);
     awaitInStep(away, 40);
     assertThat(replica(away).getLogStartOffset()).isEqualTo(40);
-    // It stands in for the one that goes now.
+    // The resynced replica is now needed for a majority.
     cluster.kill(leader);
     assertThat(produce(1, 100).offset()).isEqualTo(40);
     assertThat(earliest()).isEqualTo(40);
@@ -309,7 +303,7 @@ class RetentionIT {
   }
 
   @Test
-  void aLogThatWasEmptiedElectsAndGoesOnAfterEachRestart() throws Exception {
+  void emptiedLogElectsLeaderAfterEachRestart() throws Exception {
     create(TopicSpec.of(TOPIC, 1, 3));
     long end = 0;
     for (int round = 0; round < 3; round++) {
@@ -320,10 +314,12 @@ class RetentionIT {
       cluster.kill(leader);
       assertThat(produce(1, 10).offset()).isEqualTo(end);
       cluster.start(leader);
-      // Before the next ones go: what is gone it could only copy.
+      // Let it catch up before the next deletion, which would force a resync.
       long all = end + 1;
       cluster.await(
-          "the killed one to follow", WAIT_MILLIS, () -> replica(leader).getHighWatermark() == all);
+          "the restarted broker to catch up",
+          WAIT_MILLIS,
+          () -> replica(leader).getHighWatermark() == all);
       delete(all);
     }
     restartAll();
@@ -331,7 +327,6 @@ class RetentionIT {
     assertThat(latest()).isEqualTo(end + 1);
   }
 
-  // ----------------------------------------------------------------------------------------
   // helpers
 
   private void connect() {
@@ -346,7 +341,7 @@ class RetentionIT {
     client.admin().createTopic(spec).get(30, TimeUnit.SECONDS);
   }
 
-  /** One batch for each record. */
+  /** Produces one batch per record. */
   private RecordMetadata produce(int count, int bytes) throws Exception {
     RecordMetadata last = null;
     try (Producer<byte[], byte[]> producer =
@@ -399,7 +394,7 @@ class RetentionIT {
     return records.size();
   }
 
-  /** Records that can be read from an offset to the end. */
+  /** Counts the readable records from an offset to the end. */
   private int readFrom(long offset) {
     try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assign(List.of(PARTITION));
@@ -423,12 +418,12 @@ class RetentionIT {
     return cluster.ids().stream().filter(id -> id != leader).findFirst().orElseThrow();
   }
 
-  /** Waits at all running brokers. */
+  /** Waits for the deletion on all running brokers. */
   private void awaitFirstIndexAbove(long index) {
     for (int id : cluster.ids()) {
       if (cluster.isRunning(id)) {
         cluster.await(
-            "files of broker " + id + " to go",
+            "files of broker " + id + " to be deleted",
             WAIT_MILLIS,
             () -> replica(id).getFirstIndex() > index);
       }
@@ -437,14 +432,14 @@ class RetentionIT {
 
   private void awaitInStep(int broker, long end) {
     cluster.await(
-        "broker " + broker + " to be in step",
+        "broker " + broker + " to be in sync",
         WAIT_MILLIS,
         () ->
             replica(broker).getHealth() == ReplicaHealth.HEALTH_OK
                 && replica(broker).getHighWatermark() == end);
   }
 
-  /** One file is left, without a record. */
+  /** Waits until only one empty segment remains. */
   private void awaitEmpty(int broker) {
     cluster.await(
         "an empty log on broker " + broker,
@@ -464,7 +459,7 @@ class RetentionIT {
     try (Stream<Path> all = Files.walk(topics)) {
       return all.filter(file -> file.toString().matches(".*\\.(log|idx)")).toList();
     } catch (IOException | java.io.UncheckedIOException e) {
-      return List.of(); // A file went while the directory was listed.
+      return List.of(); // A file was deleted during the listing.
     }
   }
 
@@ -478,7 +473,7 @@ class RetentionIT {
       try {
         bytes += Files.size(file);
       } catch (IOException e) {
-        continue; // It went meanwhile.
+        continue; // The file was deleted concurrently.
       }
     }
     return bytes;

@@ -74,7 +74,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.slf4j.LoggerFactory;
 
-/** Produce, fetch and offsets through a socket, down to a real log and back. */
+/** Tests produce, fetch and offset requests over a socket against a real log. */
 @Timeout(60)
 class DataPathTest {
 

@@ -8,7 +8,7 @@ import io.millrace.protocol.batch.BatchWriter;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** Batches and produce requests for tests. */
+/** Builds record batches. */
 final class Batches {
 
   static final long TIMESTAMP = 1_700_000_000_000L;
@@ -20,7 +20,7 @@ final class Batches {
     return writer(records, valueBytes).build(id.producerId(), id.epoch(), id.firstSequence());
   }
 
-  /** Of a producer without an id. */
+  /** Returns a batch without a producer id. */
   static ByteBuffer plain(int records, int valueBytes) {
     return writer(records, valueBytes)
         .build(BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);

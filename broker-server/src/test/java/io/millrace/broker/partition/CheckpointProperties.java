@@ -23,7 +23,7 @@ import net.jqwik.api.Provide;
 import net.jqwik.api.RandomDistribution;
 import net.jqwik.api.constraints.IntRange;
 
-/** A checkpoint and the log behind it are worth as much as the whole log. */
+/** A checkpoint plus the later entries gives the same state as the whole log. */
 class CheckpointProperties {
 
   @Provide
@@ -53,7 +53,7 @@ class CheckpointProperties {
       }
       Partition restored = fixture.newPartition();
       restored.restore(image, cut, 1);
-      assertThat(restored.checkpoint()).as("an image of the image").isEqualTo(image);
+      assertThat(restored.checkpoint()).as("checkpoint of the restored state").isEqualTo(image);
       for (int i = cut; i < log.size(); i++) {
         apply(restored, i, log);
       }

@@ -8,7 +8,7 @@ import io.millrace.broker.state.PartitionState;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 
-/** The least state machine around a sequencer: what a partition does without its log. */
+/** A minimal state machine that drives a sequencer without a log. */
 final class CountingMachine implements ReplicaStateMachine {
 
   private final PartitionState<Proposal.OfRecords> state;

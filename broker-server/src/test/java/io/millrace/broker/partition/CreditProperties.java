@@ -13,7 +13,7 @@ import net.jqwik.api.Provide;
 import net.jqwik.api.RandomDistribution;
 import net.jqwik.api.constraints.IntRange;
 
-/** CreditNeverExceeded, and its other half: credit is never the reason to stand still. */
+/** Credit is never exceeded, and free credit always allows progress. */
 class CreditProperties {
 
   @Provide
@@ -26,7 +26,7 @@ class CreditProperties {
   }
 
   @Property(tries = 250)
-  void recordsHandedOverNeverExceedThePrefetchAndAllArrive(
+  void deliversAllRecordsWithinPrefetchLimit(
       @ForAll("steps") List<Integer> steps,
       @ForAll @IntRange(min = 1, max = 3) int partitions,
       @ForAll @IntRange(min = 1, max = 40) int prefetch,
@@ -35,12 +35,12 @@ class CreditProperties {
       ReaderModel reader = new ReaderModel(fixture, prefetch, cap);
       for (int step : steps) {
         step(step, fixture, reader);
-        reader.handOver();
+        reader.deliver();
       }
       // Every round with data left makes progress.
       for (long left = reader.recordsLeft(); left > 0; left = reader.recordsLeft()) {
         reader.fetch(1 << 20);
-        reader.handOver();
+        reader.deliver();
         reader.processAll();
         assertThat(reader.recordsLeft()).as("records left").isLessThan(left);
       }

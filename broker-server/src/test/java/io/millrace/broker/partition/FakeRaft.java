@@ -16,8 +16,8 @@ import java.util.Deque;
 import java.util.List;
 
 /**
- * A Raft group of which the test decides everything: what is accepted, when it commits, who leads.
- * Everything runs on the calling thread, which so is the FSM thread.
+ * A Raft group whose commits and leadership the test controls. The calling thread acts as the apply
+ * thread.
  */
 final class FakeRaft implements RaftGroup {
 
@@ -28,12 +28,12 @@ final class FakeRaft implements RaftGroup {
 
   private record Proposed(long term, ByteBuffer batch, ProposalCallback callback) {}
 
-  /** What happens to proposals. */
+  /** The treatment of new proposals. */
   enum Mode {
     ACCEPT,
-    /** As JRaft while a transfer runs: refused, told later. */
+    /** Rejected asynchronously, as JRaft does during a transfer. */
     REJECT_LATER,
-    /** Refused, told inside propose. */
+    /** Rejected inside the call to propose. */
     REJECT_NOW,
     THROW
   }
@@ -42,13 +42,13 @@ final class FakeRaft implements RaftGroup {
   boolean rejectionIsCertain = true;
   boolean quorumContact = true;
 
-  /** Voters whose disks take no records. */
-  List<Integer> withoutRoom = List.of();
+  /** Voters whose disks are nearly full. */
+  List<Integer> lowOnSpace = List.of();
 
-  /** Writes entries when they commit; null = no log. */
+  /** The log that committed entries are written to, or null. */
   PartitionLog log;
 
-  /** False: commits come before the local write, see {@link #writeLog}. */
+  /** If false, entries are applied first and written by {@link #writeLog}. */
   boolean writeBeforeApply = true;
 
   private final Deque<Proposed> inFlight = new ArrayDeque<>();
@@ -64,8 +64,6 @@ final class FakeRaft implements RaftGroup {
   void attach(ReplicaStateMachine stateMachine) {
     machine = stateMachine;
   }
-
-  // -------------------------------------------------------------------------------- leadership
 
   /** Wins an election without having started yet. */
   void elect(long newTerm) {
@@ -96,20 +94,20 @@ final class FakeRaft implements RaftGroup {
     endRun();
   }
 
-  /** Another one leads, and the FSM thread is too busy to say so. */
+  /** Loses leadership without notifying the state machine, as with a blocked apply thread. */
   void deposed(int nextLeader) {
     leader = false;
     leaderId = nextLeader;
   }
 
-  /** A transfer begins: JRaft stops leading at once and rejects what is proposed. */
+  /** Starts a transfer, during which JRaft rejects proposals. */
   void beginTransfer() {
     leader = false;
     mode = Mode.REJECT_LATER;
     machine.leaderStopped(true);
   }
 
-  /** The transfer timed out: the same term goes on. */
+  /** Times out the transfer and resumes the same term. */
   void transferFailed() {
     leader = true;
     mode = Mode.ACCEPT;
@@ -127,8 +125,6 @@ final class FakeRaft implements RaftGroup {
     return true;
   }
 
-  // ---------------------------------------------------------------------------------- entries
-
   @Override
   public void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
     proposals++;
@@ -145,7 +141,7 @@ final class FakeRaft implements RaftGroup {
     }
   }
 
-  /** Delivers what was rejected, newest first: callbacks come in any order. */
+  /** Reports the rejections in reverse order, because JRaft guarantees no order. */
   void tellRejected() {
     List<ProposalCallback> all = new ArrayList<>(rejected);
     rejected.clear();
@@ -229,12 +225,10 @@ final class FakeRaft implements RaftGroup {
     return rejected.size();
   }
 
-  /** Calls of propose. */
+  /** Returns the number of calls to propose. */
   int proposals() {
     return proposals;
   }
-
-  // -------------------------------------------------------------------------------- RaftGroup
 
   @Override
   public String name() {
@@ -268,7 +262,7 @@ final class FakeRaft implements RaftGroup {
 
   @Override
   public List<Integer> votersLowOnSpace() {
-    return withoutRoom;
+    return lowOnSpace;
   }
 
   @Override

@@ -6,7 +6,7 @@ import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** How much of what was sent before may be handed over when there is no credit for more. */
+/** Tests {@code deliverUpTo} for records that earlier responses sent. */
 class FetchCreditTest {
 
   private static long[] deliverUpTo(FetchParams.Target... targets) {
@@ -27,19 +27,15 @@ class FetchCreditTest {
         null, position, 0, 100, new FetchParams.Window(Long.MAX_VALUE, inFlight), 0, -1);
   }
 
-  /**
-   * Who has one of the 46 in hand and none of the 9 has 9 free, and could have 10 of the 46 in hand
-   * as well: only a request of its own says for each how much that leaves.
-   */
   @Test
-  void aloneAPartitionGetsAllThatTheLimitLeavesAndTogetherWhatIsLeftIfTheOthersHaveAll() {
+  void assumesOtherPartitionsHaveDeliveredEverything() {
     assertThat(deliverUpTo(partition(100, 46), partition(200, 9))).containsExactly(54 + 1, 191);
     assertThat(deliverUpTo(partition(100, 46))).containsExactly(54 + 10);
     assertThat(deliverUpTo(partition(200, 9))).containsExactly(191 + 9);
   }
 
   @Test
-  void whereNothingIsLeftForAnyTheLimitIsSharedOutInOrder() {
+  void assignsLimitInRequestOrderWhenAllAreBlocked() {
     assertThat(deliverUpTo(partition(100, 46), partition(200, 20))).containsExactly(54 + 10, 180);
     assertThat(deliverUpTo(partition(100, 12), partition(200, 10))).containsExactly(88 + 10, 190);
   }

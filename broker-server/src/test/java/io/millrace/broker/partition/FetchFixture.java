@@ -21,10 +21,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 
-/** Partitions, a coordinator that reads on the calling thread, and a timer that the test moves. */
+/** Partitions and a coordinator with a manual timer. Reads run on the calling thread. */
 final class FetchFixture implements AutoCloseable {
 
-  /** One fetch and what became of it. */
+  /** A fetch and its response. */
   static final class Fetch {
     Runnable cancel;
     FetchResponse header;
@@ -65,7 +65,7 @@ final class FetchFixture implements AutoCloseable {
     this(directory, count, 1 << 26, 100);
   }
 
-  /** With logs in memory. */
+  /** Keeps the logs in memory. */
   FetchFixture(int count) {
     this(new SimulatedDisk(1), Path.of("/data"), count, 1 << 26, 100);
   }
@@ -94,7 +94,7 @@ final class FetchFixture implements AutoCloseable {
         : null;
   }
 
-  /** A request that waits long and has much credit; tests change what they are about. */
+  /** Returns a long poll with ample credit. */
   static FetchRequest.Builder request(FetchPartition.Builder... wanted) {
     FetchRequest.Builder request =
         FetchRequest.newBuilder()
@@ -128,7 +128,7 @@ final class FetchFixture implements AutoCloseable {
     return fetch(request(wanted));
   }
 
-  /** Base offsets of the batches in a slice; fails on a control batch or a cut batch. */
+  /** Returns the base offsets in a slice. Fails on a control batch or a partial batch. */
   static List<Long> baseOffsets(FetchSlice slice) {
     List<Long> offsets = new ArrayList<>();
     long expected = slice.baseOffset();
@@ -137,14 +137,14 @@ final class FetchFixture implements AutoCloseable {
       try {
         while (bytes.hasRemaining()
             && region.file().read(bytes, region.position() + bytes.position()) > 0) {
-          // Reads on.
+          // Continue until the buffer is full.
         }
       } catch (IOException e) {
         throw new UncheckedIOException(e);
       }
       for (int at = 0; at < bytes.capacity(); at += (int) BatchHeader.sizeInBytes(bytes, at)) {
         if (BatchHeader.isControl(bytes, at) || !BatchHeader.isIntact(bytes, at)) {
-          throw new AssertionError("control or damaged batch at " + at + " of " + region);
+          throw new AssertionError("control or corrupt batch at " + at + " of " + region);
         }
         if (BatchHeader.baseOffset(bytes, at) != expected) {
           throw new AssertionError(
@@ -165,7 +165,7 @@ final class FetchFixture implements AutoCloseable {
     coordinator.close();
     partitions.forEach(PartitionFixture::close);
     if (respondedTwice) {
-      throw new AssertionError("a fetch was answered twice");
+      throw new AssertionError("a fetch completed twice");
     }
     for (PartitionFixture partition : partitions) {
       if (!partition.faults.isEmpty()) {

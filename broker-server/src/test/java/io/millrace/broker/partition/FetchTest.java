@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What one look of a fetch gives. */
+/** Tests fetches that complete on their first attempt. */
 @Timeout(30)
 class FetchTest {
 
@@ -53,13 +53,11 @@ class FetchTest {
     return fixture.get(i);
   }
 
-  private Fetch answeredAtOnce(Fetch fetch) {
-    assertThat(fetch.done()).as("answered at once").isTrue();
+  private Fetch completedAtOnce(Fetch fetch) {
+    assertThat(fetch.done()).as("completed at once").isTrue();
     responded.add(fetch);
     return fetch;
   }
-
-  // ---------------------------------------------------------------------------------------- data
 
   @Test
   void committedRecordsAreServedFromThePosition() {
@@ -67,7 +65,7 @@ class FetchTest {
     partition(0).store(4);
     partition(0).store(2);
     partition(0).produce(Batches.plain(5, 10)); // not committed
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(3)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(3)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L, 7L);
     assertThat(fetch.result(0).getSize()).isEqualTo(fetch.response.slices().get(0).bytes());
     assertThat(fetch.result(0).getReadableEnd()).isEqualTo(9);
@@ -83,17 +81,17 @@ class FetchTest {
   void aPositionInsideABatchGetsTheWholeBatch() {
     partition(0).store(3);
     partition(0).store(4);
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(5)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(5)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(7);
   }
 
   @Test
-  void resultsStandInTheOrderOfTheRequestWithTheirSlices() {
+  void returnsResultsInRequestOrder() {
     partition(0).store(1);
     partition(2).store(2);
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(partition(2).from(0), partition(1).from(0), partition(0).from(0)));
     assertThat(fetch.header.getResultsCount()).isEqualTo(3);
     assertThat(fetch.result(0).getPartition()).isEqualTo(2);
@@ -109,13 +107,13 @@ class FetchTest {
   }
 
   @Test
-  void atLeastOneBatchIsServedEvenAboveTheLimitButOnlyOne() {
+  void onlyFirstBatchMayExceedMaxBytes() {
     for (PartitionFixture each : fixture.partitions) {
       each.store(1, 5000);
       each.store(1, 5000);
     }
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(partition(0).from(0), partition(1).from(0), partition(2).from(0))
                     .setMaxBytes(100)));
@@ -124,14 +122,14 @@ class FetchTest {
   }
 
   @Test
-  void everyPartitionGetsItsTurnWhenOneAloneFillsTheAnswer() {
+  void rotatesPartitionsWhenOneFillsTheResponse() {
     for (PartitionFixture each : fixture.partitions) {
       each.store(1, 5000);
     }
     int[] served = new int[3];
     for (int i = 0; i < 60; i++) {
       Fetch fetch =
-          answeredAtOnce(
+          completedAtOnce(
               fixture.fetch(
                   request(partition(0).from(0), partition(1).from(0), partition(2).from(0))
                       .setMaxBytes(100)));
@@ -144,31 +142,29 @@ class FetchTest {
   }
 
   @Test
-  void aPartitionsOwnLimitCutsOnlyIt() {
+  void partitionByteLimitDoesNotAffectOthers() {
     partition(0).store(1, 100);
     partition(0).store(1, 100);
     partition(1).store(1, 100);
     Fetch fetch =
-        answeredAtOnce(fixture.fetch(partition(0).from(0).setMaxBytes(1), partition(1).from(0)));
+        completedAtOnce(fixture.fetch(partition(0).from(0).setMaxBytes(1), partition(1).from(0)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
     assertThat(fetch.response.slices()).hasSize(2);
   }
 
   @Test
-  void anAnswerIsReleasedOnce() {
+  void rejectsSecondRelease() {
     partition(0).store(1);
     Fetch fetch = fixture.fetch(partition(0).from(0));
     fetch.response.release();
     assertThatThrownBy(fetch.response::release).isInstanceOf(IllegalStateException.class);
   }
 
-  // --------------------------------------------------------------------------------------- errors
-
   @Test
-  void whatIsNotHereIsSaidAndTheRestIsServed() {
+  void reportsMissingPartitionsAndServesTheRest() {
     partition(0).store(1);
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 partition(0).from(0),
                 partition(0).from(0).setPartition(9),
@@ -181,70 +177,70 @@ class FetchTest {
   }
 
   @Test
-  void belowTheLogStartTheLossIsCounted() {
+  void countsRecordsLostBelowLogStartOffset() {
     partition(0).store(10);
     partition(0)
         .raft
         .commitForeign(
             ControlBatch.encode(
                 ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(7).build()));
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(2)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(2)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(fetch.result(0).getRecordsLost()).isEqualTo(5);
     assertThat(fetch.result(0).getLogStartOffset()).isEqualTo(7);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(-1))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(-1))).code(0))
         .isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(7))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(7))).code(0))
         .isEqualTo(ErrorCode.NONE);
   }
 
   @Test
-  void aReaderThatSawMoreOfAnOlderTermIsToldWhatIsGone() {
+  void reportsTruncatedRangeAfterDivergence() {
     partition(0).store(10); // term 1
     partition(0).raft.stepDown(2, 0);
     partition(0).raft.lead(5);
     partition(0).store(10); // 10..19 in term 5
-    // It was given 10..13 in term 1 or 3; these are other records now.
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(1)));
+    // The client read 10..13 in term 1 or 3, but these offsets now hold other records.
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(1)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.LOG_TRUNCATED);
     assertThat(fetch.result(0).getTruncated())
         .isEqualTo(OffsetRange.newBuilder().setFirst(10).setEnd(14).build());
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(3))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(3))).code(0))
         .isEqualTo(ErrorCode.LOG_TRUNCATED);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(10).setLastFetchedTerm(1))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(10).setLastFetchedTerm(1))).code(0))
         .isEqualTo(ErrorCode.NONE);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(5))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(14).setLastFetchedTerm(5))).code(0))
         .isEqualTo(ErrorCode.NONE);
   }
 
   @Test
-  void aReaderBeyondTheEndOfAnOlderTermIsToldAndDoesNotWait() {
+  void reportsTruncationBeyondLogEndWithoutWaiting() {
     partition(0).store(10);
     partition(0).raft.stepDown(2, 0);
     partition(0).raft.lead(5);
-    partition(0).raft.quorumContact = false; // no lease is needed to know
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(15).setLastFetchedTerm(1)));
+    partition(0).raft.quorumContact = false; // Detecting truncation needs no lease.
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(15).setLastFetchedTerm(1)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.LOG_TRUNCATED);
     assertThat(fetch.result(0).getTruncated())
         .isEqualTo(OffsetRange.newBuilder().setFirst(10).setEnd(15).build());
   }
 
   @Test
-  void aReaderBeyondTheEndThatKnowsNoTermIsOutOfRangeOnceTheEndIsSure() {
+  void offsetAboveHighWatermarkIsOutOfRangeOnlyWithQuorum() {
     partition(0).store(10);
     partition(0).raft.quorumContact = false;
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(11))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(11))).code(0))
         .isEqualTo(ErrorCode.NOT_READY);
     partition(0).raft.quorumContact = true;
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(11)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(11)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(fetch.result(0).getRecordsLost()).isZero();
   }
 
   @Test
-  void aReaderThatSawANewerTermIsSentOn() {
+  void rejectsClientThatHasSeenNewerTerm() {
     partition(0).store(10);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(5).setLastFetchedTerm(2))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(5).setLastFetchedTerm(2))).code(0))
         .isEqualTo(ErrorCode.NOT_LEADER);
   }
 
@@ -252,11 +248,11 @@ class FetchTest {
   void onlyAStartedLeaderServes() {
     partition(0).store(10);
     partition(0).raft.stepDown(3, 0);
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(0)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.NOT_LEADER);
     assertThat(fetch.result(0).getError().getLeader().getBrokerId()).isEqualTo(3);
     partition(0).raft.elect(4);
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(0))).code(0))
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(0))).code(0))
         .isEqualTo(ErrorCode.NOT_READY);
   }
 
@@ -287,31 +283,31 @@ class FetchTest {
     fixture.close();
     fixture = new FetchFixture(directory.resolve("small"), 1, 1000, 100);
     partition(0).store(1, 2000);
-    Fetch first = fixture.fetch(partition(0).from(0)); // alone, so larger than the budget
-    Fetch second = answeredAtOnce(fixture.fetch(partition(0).from(0)));
+    Fetch first = fixture.fetch(partition(0).from(0)); // An unused budget admits any size.
+    Fetch second = completedAtOnce(fixture.fetch(partition(0).from(0)));
     assertThat(second.requestCode()).isEqualTo(ErrorCode.THROTTLED);
     assertThat(second.header.getContext().getThrottleMillis()).isPositive();
     assertThat(second.response.slices()).isEmpty();
     first.response.release();
-    assertThat(answeredAtOnce(fixture.fetch(partition(0).from(0))).response.slices()).hasSize(1);
+    assertThat(completedAtOnce(fixture.fetch(partition(0).from(0))).response.slices()).hasSize(1);
   }
 
   @Test
-  void answersThatNobodyTakesLeaveRoomForOthers() {
+  void stalledResponsesLeaveBudgetForOthers() {
     fixture.close();
     fixture = new FetchFixture(directory.resolve("shares"), 1, 100_000, 100);
     for (int i = 0; i < 200; i++) {
       partition(0).store(1, 1000);
     }
     for (int i = 0; i < 10; i++) {
-      Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(0)));
+      Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(0)));
       assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
       assertThat(fetch.bytes()).isBetween(1000L, 12_500L);
     }
   }
 
   @Test
-  void aLogThatCannotBeReadIsAnErrorOfItsPartition() throws Exception {
+  void readFailureAffectsOnlyItsPartition() throws Exception {
     partition(0).store(1);
     partition(1).store(1);
     partition(0).store(1);
@@ -321,16 +317,14 @@ class FetchTest {
         Files.write(file, new byte[0]);
       }
     }
-    Fetch fetch = answeredAtOnce(fixture.fetch(partition(0).from(1), partition(1).from(0)));
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(1), partition(1).from(0)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.STORAGE_ERROR);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.NONE);
     assertThat(fetch.response.slices()).hasSize(1);
   }
 
-  // ------------------------------------------------------------------------------- control batches
-
   @Test
-  void aLoopOver20000ControlBatchesBetweenTwoRecordsEnds() {
+  void skipsLongRunOfControlBatches() {
     partition(0).store(1);
     ByteBuffer noOp = ControlBatch.encode(ControlType.NO_OP.code(), new byte[10]);
     ByteBuffer[] run = new ByteBuffer[1000];
@@ -355,14 +349,12 @@ class FetchTest {
     assertThat(fetches).isLessThanOrEqualTo(2);
   }
 
-  // ---------------------------------------------------------------------------------------- credit
-
   @Test
   void oneRecordOfCreditGetsAWholeBatchAndDeliversOneRecord() {
     partition(0).store(500);
     partition(0).store(500);
     Fetch fetch =
-        answeredAtOnce(fixture.fetch(request(partition(0).from(0)).setPrefetchRecords(1)));
+        completedAtOnce(fixture.fetch(request(partition(0).from(0)).setPrefetchRecords(1)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(1);
   }
@@ -373,7 +365,7 @@ class FetchTest {
       partition(0).store(10);
     }
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchRecords(100).setInFlightRecords(75)));
     assertThat(fetch.response.slices().get(0).nextOffset()).isBetween(20L, 30L);
@@ -387,7 +379,7 @@ class FetchTest {
     partition(1).store(6);
     partition(2).store(6);
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(partition(0).from(0), partition(1).from(0), partition(2).from(0))
                     .setPrefetchRecords(10)));
@@ -400,11 +392,11 @@ class FetchTest {
   }
 
   @Test
-  void aPartitionsOwnCapLeavesCreditToTheOthers() {
+  void partitionLimitLeavesCreditToOthers() {
     partition(0).store(6);
     partition(1).store(6);
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(
                         partition(0).from(0).setPrefetchRecords(4).setInFlightRecords(4),
@@ -417,24 +409,24 @@ class FetchTest {
   }
 
   @Test
-  void byteCreditIsKeptButForOneBatch() {
+  void exceedsByteCreditByAtMostOneBatch() {
     partition(0).store(1, 1000);
     partition(0).store(1, 1000);
     partition(0).store(1, 1000);
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchBytes(5000).setInFlightBytes(4999)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
   }
 
   @Test
-  void withoutCreditTheAnswerSaysHowMuchOfWhatTheReaderHasItMayHandOver() {
+  void advancesDeliverUpToWithoutNewRecords() {
     partition(0).store(500);
     partition(0).store(500);
-    // It has 1..499 of the first batch, prefetch 1, and has processed record 0.
+    // The client has processed record 0 and buffers 1..499, with a prefetch of 1.
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(partition(0).from(500).setInFlightRecords(499).setProcessed(1))
                     .setPrefetchRecords(1)
@@ -445,12 +437,12 @@ class FetchTest {
   }
 
   @Test
-  void keptBackRecordsOfTwoPartitionsNeverStopEachOtherForGood() {
+  void bufferedRecordsOfTwoPartitionsDoNotDeadlock() {
     partition(0).store(500);
     partition(1).store(500);
-    // Fetched in two requests: 499 kept back in each, nothing handed over.
+    // Two earlier requests left 499 undelivered records in each partition.
     Fetch fetch =
-        answeredAtOnce(
+        completedAtOnce(
             fixture.fetch(
                 request(
                         partition(0).from(500).setInFlightRecords(499),

@@ -27,7 +27,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Claims, commits and fetches of groups at one partition over a Raft group that the test moves. */
+/** Tests claims, commits and group fetches over a {@link FakeRaft}. */
 class GroupOffsetManagerTest {
 
   private final FetchFixture fetches = new FetchFixture(1);
@@ -87,10 +87,8 @@ class GroupOffsetManagerTest {
     return PartitionMessages.readOffsets(fixture.partition, "billing", 0);
   }
 
-  // -------------------------------------------------------------------------- claims and commits
-
   @Test
-  void aClaimIsAnsweredWhenItIsAppliedWithTheCommittedState() {
+  void claimReturnsCommittedStateWhenApplied() {
     fixture.store(20);
     CompletableFuture<ClaimResult> waiting = claiming(5, "m", StartPolicy.START_LATEST);
     assertThat(waiting).isNotDone();
@@ -112,12 +110,12 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void theStaleOwnerIsRefusedBetweenHandOverAndFirstCommit() {
+  void rejectsFormerOwnerBeforeSuccessorCommits() {
     fixture.store(20);
     claim(5, "m");
     commit(at(5, 6));
     CompletableFuture<CommitResult> late = committing(at(5, 10));
-    // The claim is in the log behind it: the commit still counts, and the claim tells it.
+    // The commit precedes the claim in the log, so it succeeds and the claim returns it.
     CompletableFuture<ClaimResult> claimed = claiming(9, "n", StartPolicy.START_EARLIEST);
     fixture.raft.commitAll();
     fixture.raft.commitAll();
@@ -130,7 +128,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void claimsAndCommitsOfOneMomentShareAnEntryAndTakeNoOffset() {
+  void concurrentCommandsShareAnEntryAndUseNoOffset() {
     fixture.store(20);
     claim(5, "m");
     int before = fixture.raft.committed().size();
@@ -142,7 +140,7 @@ class GroupOffsetManagerTest {
     fixture.raft.commitAll();
     fixture.raft.commitAll();
     all.forEach(each -> assertThat(each.join().hasError()).isFalse());
-    // The first goes at once, the nine others together.
+    // The first command is proposed at once, and the other nine share an entry.
     assertThat(fixture.raft.committed()).hasSize(before + 2);
     assertThat(fixture.partition.highWatermark()).isEqualTo(20);
     assertThat(fixture.log.logEndOffset()).isEqualTo(20);
@@ -153,9 +151,9 @@ class GroupOffsetManagerTest {
         .forEach(entry -> assertThat(BatchHeader.isControl(entry.batch(), 0)).isTrue());
   }
 
-  /** Retention by size counts records only, and could never make room for them again. */
+  /** Size-based retention counts only records, so it could never free this space. */
   @Test
-  void whatGroupsWriteNeverFillsAPartition() {
+  void groupEntriesDoNotCountTowardsPartitionSize() {
     fixture.partition.setMaxBytes(1_500_000);
     fixture.store(3000);
     claim(5, "m");
@@ -173,14 +171,14 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void aMemberWithAnEndlessNameIsRefused() {
+  void rejectsOverlongMemberName() {
     ClaimResult rejected = claiming(5, "m".repeat(250), StartPolicy.START_EARLIEST).join();
     assertThat(code(rejected.getError())).isEqualTo(ErrorCode.MALFORMED_REQUEST);
     assertThat(claim(5, "m".repeat(249)).hasError()).isFalse();
   }
 
   @Test
-  void anEntryIsNamedAfterTheStrongestCommandInIt() throws Exception {
+  void entryTypePrefersDeleteThenClaimThenCommit() throws Exception {
     claim(5, "m");
     assertThat(lastType()).isEqualTo(ControlType.CLAIM);
     commit(at(5, 0));
@@ -198,7 +196,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void entriesAreSomeMillisecondsApartWhoeverCommits() {
+  void keepsMinimumIntervalBetweenEntries() {
     Deque<Runnable> delayed = new ArrayDeque<>();
     List<Long> delays = new ArrayList<>();
     FakeRaft raft = new FakeRaft();
@@ -239,10 +237,8 @@ class GroupOffsetManagerTest {
     assertThat(delayed).isEmpty();
   }
 
-  // ------------------------------------------------------------------------ leaders come and go
-
   @Test
-  void whatWasInFlightWhenLeadershipWentIsUnknownAndTheRestCertainlyNotDone() {
+  void stepDownLeavesProposedCommandsUnknownAndRejectsQueuedOnes() {
     fixture.store(20);
     claim(5, "m");
     fixture.clock.millis += 100;
@@ -252,14 +248,14 @@ class GroupOffsetManagerTest {
     assertThat(code(inFlight.join().getError())).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(queued.join().getError())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.lead(9);
-    // It was stored after all; sent again it does no harm.
+    // The commit was stored, so the retry has no effect.
     assertThat(read().getOffset()).isEqualTo(3);
     assertThat(commit(at(5, 3)).getOffset()).isEqualTo(3);
     assertThat(commit(at(5, 4)).getOffset()).isEqualTo(4);
   }
 
   @Test
-  void aReplicaKnowsEverythingFromTheCheckpointImage() {
+  void restoresGroupsFromCheckpoint() {
     fixture.store(20);
     claim(5, "m");
     commit(at(5, 3).addProcessed(range(7, 9)));
@@ -270,7 +266,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void offsetsAreReadFreshOrNotAtAll() {
+  void readingOffsetsRequiresConfirmedLeader() {
     fixture.store(20);
     claim(5, "m");
     fixture.raft.quorumContact = false;
@@ -286,10 +282,8 @@ class GroupOffsetManagerTest {
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
   }
 
-  // --------------------------------------------------------------------------- lag and retention
-
   @Test
-  void lagCountsWhatIsThereAndNotProcessedInRecordsAndTime() {
+  void reportsLagInRecordsAndTime() {
     long start = fixture.clock.millis;
     fixture.store(10);
     claim(5, "m");
@@ -325,7 +319,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void aGroupThatRetentionOvertookIsToldTheExactNumberOfLostRecords() {
+  void reportsExactNumberOfRecordsLostToRetention() {
     fixture.store(40);
     claim(5, "m");
     commit(at(5, 10).addProcessed(range(12, 15)).addProcessed(range(29, 33)));
@@ -346,8 +340,6 @@ class GroupOffsetManagerTest {
     assertThat(read().getRecordsLost()).isZero();
   }
 
-  // --------------------------------------------------------------------------------------- fetch
-
   private FetchRequest.Builder fetchOf(long epoch, long position) {
     return FetchFixture.request(fixture.from(position).setClaimEpoch(epoch))
         .setGroup("billing")
@@ -355,7 +347,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void aFetchNeedsTheClaimInForce() {
+  void fetchRequiresCurrentClaim() {
     fixture.store(20);
     assertThat(fetches.fetch(fetchOf(5, 0)).code(0)).isEqualTo(ErrorCode.NOT_CLAIMED);
     claim(5, "m");
@@ -370,7 +362,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void whatWasSentToTheHolderIsKnownAsFarAsItsFetchesTell() {
+  void tracksFetchPositionOfOwner() {
     fixture.store(10);
     fixture.store(10);
     assertThat(read().getSentEnd()).isEqualTo(-1);
@@ -379,7 +371,7 @@ class GroupOffsetManagerTest {
     FetchRequest.Builder one = fetchOf(5, 0).setPrefetchRecords(10);
     assertThat(fetches.fetch(one).code(0)).isEqualTo(ErrorCode.NONE);
     assertThat(read().getSentEnd()).isEqualTo(10);
-    // The answer was lost: asked again from the same place, and from before it.
+    // After a lost response, the member fetches from the same or an earlier offset.
     fetches.fetch(fetchOf(5, 10).setPrefetchRecords(10));
     assertThat(read().getSentEnd()).isEqualTo(20);
     FetchFixture.Fetch waiting =
@@ -390,7 +382,7 @@ class GroupOffsetManagerTest {
                 .setPartitions(0, fixture.from(4).setClaimEpoch(5).setInFlightRecords(10)));
     assertThat(waiting.done()).isFalse();
     assertThat(read().getSentEnd()).isEqualTo(4);
-    // A fetch of an older claim says nothing, and a new claim nothing yet.
+    // Fenced fetches are ignored, and a new claim starts with no position.
     assertThat(fetches.fetch(fetchOf(4, 18)).code(0)).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(read().getSentEnd()).isEqualTo(4);
     claim(9, "n");
@@ -402,7 +394,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void anotherTermOfLeadershipKnowsNothingOfWhatWasSentInTheLast() {
+  void forgetsFetchPositionInNewTerm() {
     fixture.store(10);
     claim(5, "m");
     fetches.fetch(fetchOf(5, 0));
@@ -430,7 +422,7 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void aNewClaimEndsTheLongPollOfTheOlderOneAndACommitWakesNobody() {
+  void newClaimEndsLongPollButCommitDoesNot() {
     fixture.store(20);
     claim(5, "m");
     FetchFixture.Fetch waiting = fetches.fetch(fetchOf(5, 20));
@@ -458,10 +450,8 @@ class GroupOffsetManagerTest {
     assertThat(fixture.log.sizeBytes()).isEqualTo(bytes);
   }
 
-  // -------------------------------------------------------------------------------------- limits
-
   @Test
-  void whatIsMalformedIsRefusedBeforeTheLog() {
+  void rejectsMalformedCommandsWithoutAppending() {
     fixture.store(20);
     claim(5, "m");
     int proposals = fixture.raft.proposals();

@@ -15,7 +15,7 @@ class LogTimelineTest {
   private final LogTimeline timeline = new LogTimeline();
 
   @Test
-  void whatWasAppendedWhileItRanHasTheTimeInForceThen() {
+  void usesSampledTimes() {
     timeline.add(0, 5_000);
     timeline.add(10, 6_000);
 
@@ -24,7 +24,7 @@ class LogTimelineTest {
   }
 
   @Test
-  void whatIsOlderIsAsExactAsSegmentsAre() {
+  void fallsBackToSegmentTimes() {
     timeline.add(250, 9_000);
     List<SegmentStats> segments = List.of(FIRST, SECOND, ACTIVE);
 
@@ -33,16 +33,16 @@ class LogTimelineTest {
     assertThat(timeline.timeOf(220, segments)).isEqualTo(2_000);
   }
 
-  /** A broker that was started again: what lies there for minutes is not of this moment. */
+  /** After a restart, existing records must not appear to be new. */
   @Test
-  void inTheFirstSegmentItIsAtLeastAsOldAsTheStart() {
+  void usesFirstSampleForEarlierRecordsInActiveSegment() {
     timeline.add(250, 9_000);
 
     assertThat(timeline.timeOf(220, List.of(ACTIVE))).isEqualTo(9_000);
   }
 
   @Test
-  void nothingIsKnownOfAnEmptyLog() {
+  void timeIsUnknownForEmptyLog() {
     assertThat(timeline.timeOf(0, List.of())).isEqualTo(LogTimeline.UNKNOWN);
   }
 }

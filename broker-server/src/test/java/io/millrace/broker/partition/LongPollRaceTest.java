@@ -30,7 +30,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Fetches against commits, local writes, cancellation and close, with real threads. */
+/** Races fetches against commits, local writes and cancellation on real threads. */
 @Timeout(60)
 class LongPollRaceTest {
 
@@ -84,7 +84,7 @@ class LongPollRaceTest {
         .fetch(request.build(), (header, data) -> done.accept(data));
   }
 
-  /** Fetches on from answer to answer until it has seen every record. */
+  /** Fetches in a loop until it has seen every record. */
   private final class LoopingReader {
     private final long[] positions = new long[PARTITIONS];
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
@@ -137,14 +137,14 @@ class LongPollRaceTest {
         }
       }
       i += run;
-      // Long enough now and then for all readers to wait.
+      // Pause occasionally, so that all readers start waiting.
       LockSupport.parkNanos(random.nextInt(5) == 0 ? 400_000 : random.nextInt(30_000));
     }
     partition.raft.writeLog();
   }
 
   @Test
-  void noReaderWaitsForTheTimeoutWhileThereIsSomethingToRead() throws Exception {
+  void noWakeupIsLost() throws Exception {
     open();
     List<LoopingReader> loops = new ArrayList<>();
     for (int i = 0; i < READERS; i++) {
@@ -167,7 +167,7 @@ class LongPollRaceTest {
     assertThat(counters.value(Counter.FETCHES_PARKED)).as("the race was run").isGreaterThan(100);
   }
 
-  /** One commit and one fetch at once, and nothing behind them that could wake it. */
+  /** No later commit follows that could hide a lost wakeup. */
   @Test
   void aCommitDuringTheRegistrationIsNotMissed() throws Exception {
     open();
@@ -180,7 +180,7 @@ class LongPollRaceTest {
     for (int round = 0; round < rounds; round++) {
       CompletableFuture<FetchedData> response = new CompletableFuture<>();
       start.await(10, TimeUnit.SECONDS);
-      // Registration takes a microsecond, a commit many: sweep over them.
+      // Vary the delay, because registration is much faster than a commit.
       spin(random.nextInt(150_000));
       fetch(new long[] {round, 0}, response::complete);
       FetchedData got = response.get(5, TimeUnit.SECONDS);
@@ -200,7 +200,7 @@ class LongPollRaceTest {
   }
 
   @Test
-  void aFetchEndsOnceWhoeverIsFirst() throws Exception {
+  void fetchEndsExactlyOnce() throws Exception {
     open();
     int rounds = 1500;
     CyclicBarrier start = new CyclicBarrier(3);

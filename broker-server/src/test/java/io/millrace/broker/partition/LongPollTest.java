@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** When a fetch waits, and what ends the wait. */
+/** Tests when a fetch waits and which events end the wait. */
 @Timeout(30)
 class LongPollTest {
 
@@ -66,7 +66,7 @@ class LongPollTest {
   }
 
   @Test
-  void aFetchWithNothingToReadWaitsForACommitInAnyOfItsPartitions() {
+  void waitsForCommitInAnyPartition() {
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isFalse();
     assertThat(fixture.coordinator.waiting()).isEqualTo(1);
@@ -81,7 +81,7 @@ class LongPollTest {
   }
 
   @Test
-  void oneRunOfEntriesWakesOnceWithAllOfThem() {
+  void wakesOncePerApplyBatch() {
     Fetch fetch = fetchBoth();
     first.produce(Batches.plain(2, 10));
     first.produce(Batches.plain(3, 10));
@@ -90,7 +90,7 @@ class LongPollTest {
   }
 
   @Test
-  void controlEntriesWakeNobody() {
+  void controlEntriesDoNotWakeFetches() {
     List<String> looked = new ArrayList<>();
     FetchWaiter waiter =
         new FetchWaiter() {
@@ -117,7 +117,7 @@ class LongPollTest {
   }
 
   @Test
-  void theTimeEndsTheWaitWithTheEndsOfThePartitions() {
+  void timeoutReturnsCurrentOffsets() {
     first.store(3);
     Fetch fetch = fetch(request(first.from(3), second.from(0)));
     fixture.timer.advance(499);
@@ -132,13 +132,13 @@ class LongPollTest {
   }
 
   @Test
-  void aFetchThatMayNotWaitIsAnsweredAtOnce() {
+  void zeroWaitCompletesAtOnce() {
     assertThat(fetch(request(first.from(0)).setMaxWaitMillis(0)).done()).isTrue();
     assertThat(parked()).isZero();
   }
 
   @Test
-  void theDeadlineOfTheRequestEndsTheWaitToo() {
+  void requestDeadlineLimitsWait() {
     Fetch fetch =
         fetch(
             request(first.from(0)).setContext(RequestContext.newBuilder().setDeadlineMillis(100)));
@@ -147,7 +147,7 @@ class LongPollTest {
   }
 
   @Test
-  void anErrorInOnePartitionAnswersAtOnce() {
+  void partitionErrorCompletesAtOnce() {
     second.raft.stepDown(2, 0);
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isTrue();
@@ -156,7 +156,7 @@ class LongPollTest {
   }
 
   @Test
-  void theEndOfLeadershipAnswersWhoWaits() {
+  void stepDownEndsWait() {
     Fetch fetch = fetchBoth();
     second.raft.stepDown(2, 0);
     assertThat(fetch.done()).isTrue();
@@ -164,7 +164,7 @@ class LongPollTest {
   }
 
   @Test
-  void removalAnswersWhoWaits() {
+  void replicaRemovalEndsWait() {
     Fetch fetch = fetchBoth();
     second.partition.removed();
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
@@ -173,7 +173,7 @@ class LongPollTest {
   }
 
   @Test
-  void anAnswerDuringTheRegistrationLeavesNothingBehind() {
+  void completionDuringRegistrationLeaksNothing() {
     fixture.timer.duringSchedule = () -> first.store(1);
     Fetch fetch = fetchBoth();
     assertThat(fetch.done()).isTrue();
@@ -183,7 +183,7 @@ class LongPollTest {
   }
 
   @Test
-  void cancelEndsTheWaitWithoutAnAnswer() {
+  void cancelEndsWaitWithoutResponse() {
     Fetch fetch = fetchBoth();
     fetch.cancel.run();
     fetch.cancel.run();
@@ -195,7 +195,7 @@ class LongPollTest {
   }
 
   @Test
-  void closingTheCoordinatorAnswersWhoWaitsAndWhoComesLater() {
+  void closeFailsWaitingAndLaterFetches() {
     Fetch fetch = fetchBoth();
     fixture.coordinator.close();
     assertThat(fetch.requestCode()).isEqualTo(ErrorCode.SHUTTING_DOWN);
@@ -216,10 +216,8 @@ class LongPollTest {
     assertThat(two.done()).isFalse();
   }
 
-  // ------------------------------------------------------------------------------------ minBytes
-
   @Test
-  void fewerThanMinBytesWaitForMoreOrForTheTime() {
+  void waitsForMinBytes() {
     Fetch fetch = fetch(request(first.from(0), second.from(0)).setMinBytes(1000));
     first.store(1, 400);
     assertThat(fetch.done()).isFalse();
@@ -232,7 +230,7 @@ class LongPollTest {
   }
 
   @Test
-  void minBytesCountsWhatWasThereBeforeTheWait() {
+  void minBytesIncludesExistingRecords() {
     first.store(1, 400);
     Fetch fetch = fetch(request(first.from(0)).setMinBytes(1000));
     assertThat(fetch.done()).isFalse();
@@ -244,7 +242,7 @@ class LongPollTest {
   }
 
   @Test
-  void whatTheLimitsCutDoesNotWaitForMinBytes() {
+  void reachingALimitOverridesMinBytes() {
     first.store(1, 400);
     first.store(1, 400);
     assertThat(fetch(request(first.from(0)).setMinBytes(1000).setMaxBytes(500)).done()).isTrue();
@@ -252,10 +250,8 @@ class LongPollTest {
         .isTrue();
   }
 
-  // ----------------------------------------------------------------------------- write behind
-
   @Test
-  void aCommitBeforeTheLocalWriteIsServedSoonAfterTheWrite() {
+  void lateLocalWriteWakesFetchWithoutTimer() {
     first.raft.writeBeforeApply = false;
     Fetch fetch = fetchBoth();
     first.store(1);
@@ -268,7 +264,7 @@ class LongPollTest {
   }
 
   @Test
-  void aFetchThatComesBetweenCommitAndWriteIsServedSoonAfterTheWrite() {
+  void lateLocalWriteWakesFetchThatArrivedAfterCommit() {
     first.raft.writeBeforeApply = false;
     first.store(1);
     Fetch fetch = fetchBoth();
@@ -277,10 +273,8 @@ class LongPollTest {
     assertThat(fetch.done()).isTrue();
   }
 
-  // ---------------------------------------------------------------------------------- credit
-
   @Test
-  void withoutCreditAFetchWaitsItsTimeWhateverArrives() {
+  void fetchWithoutCreditIgnoresNewRecords() {
     Fetch records = fetch(request(first.from(0)).setPrefetchRecords(10).setInFlightRecords(10));
     Fetch bytes = fetch(request(first.from(0)).setPrefetchBytes(10).setInFlightBytes(10));
     first.store(5);
@@ -294,14 +288,14 @@ class LongPollTest {
   }
 
   @Test
-  void withoutCreditAFetchStillLearnsOfTheEndOfLeadership() {
+  void fetchWithoutCreditReportsStepDown() {
     Fetch fetch = fetch(request(first.from(0)).setPrefetchRecords(10).setInFlightRecords(10));
     first.raft.stepDown(2, 0);
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
   @Test
-  void aPartitionWithoutItsOwnCreditDoesNotHideAnother() {
+  void partitionWithoutCreditDoesNotBlockOthers() {
     Fetch fetch =
         fetch(request(first.from(0).setPrefetchRecords(5).setInFlightRecords(5), second.from(0)));
     first.store(3);

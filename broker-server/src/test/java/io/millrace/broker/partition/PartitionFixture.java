@@ -65,7 +65,7 @@ final class PartitionFixture implements AutoCloseable {
     }
   }
 
-  /** Another replica's state over the same log and group. */
+  /** Creates a second state machine over the same log and Raft group. */
   Partition newPartition() {
     return new Partition(
         id,

@@ -46,8 +46,6 @@ class PartitionTest {
     return ControlBatch.encode(ControlType.NO_OP.code(), new byte[0]);
   }
 
-  // ------------------------------------------------------------------------------------ offsets
-
   @Test
   void offsetsAreDenseAndControlEntriesTakeNone() {
     fixture.raft.lead(1);
@@ -61,7 +59,7 @@ class PartitionTest {
   }
 
   @Test
-  void offsetsComeFromCountingAndNotFromTheProposersHeader() {
+  void ignoresBaseOffsetInProposedBatch() {
     fixture.raft.lead(1);
     ByteBuffer batch = Batches.plain(2, 10);
     BatchHeader.patch(batch, 12345, 99);
@@ -72,7 +70,7 @@ class PartitionTest {
   }
 
   @Test
-  void anAcknowledgedRecordIsCommittedWhenItsReceiptComes() {
+  void highWatermarkAdvancesBeforeAck() {
     fixture.raft.lead(1);
     CompletableFuture<Long> endAtReceipt = new CompletableFuture<>();
     fixture
@@ -94,7 +92,7 @@ class PartitionTest {
   }
 
   @Test
-  void offsetsThatDifferFromTheLogStopTheReplica() {
+  void offsetMismatchWithLogIsFatal() {
     fixture.raft.lead(1);
     fixture.store(4);
     Partition other = fixture.newPartition();
@@ -107,9 +105,9 @@ class PartitionTest {
     fixture.faults.clear();
   }
 
-  /** Entries of an older term, which a slow disk has not replaced by those that were applied. */
+  /** A slow disk may still hold entries of an older term at the applied indexes. */
   @Test
-  void whatTheLogWillReplaceIsNotCompared() {
+  void skipsOffsetCheckForStaleLogEntries() {
     fixture.raft.lead(1);
     fixture.store(4);
     Partition other = fixture.newPartition();
@@ -135,7 +133,7 @@ class PartitionTest {
   }
 
   @Test
-  void aHandleOfAnotherStateMachineIsNotTouched() {
+  void ignoresProposalOfAnotherStateMachine() {
     ProposalCallback foreign =
         failure -> {
           throw new AssertionError("not ours");
@@ -146,7 +144,7 @@ class PartitionTest {
   }
 
   @Test
-  void theLogStartMovesUpOnly() {
+  void logStartOffsetNeverDecreases() {
     fixture.raft.lead(1);
     fixture.store(10);
     fixture.raft.commitForeign(logStartOffset(4));
@@ -162,8 +160,6 @@ class PartitionTest {
     return ControlBatch.encode(
         ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(offset).build());
   }
-
-  // ---------------------------------------------------------------------------------- checkpoint
 
   @Test
   void stateFromImageAndTailEqualsStateFromTheWholeLog() {
@@ -205,7 +201,7 @@ class PartitionTest {
   }
 
   @Test
-  void aRestoredReplicaAnswersDuplicatesAndGoesOnInLogTime() {
+  void restoreKeepsProducersAndLogTime() {
     fixture.raft.lead(1);
     BatchId id = new BatchId(5, (short) 0, 0, 1);
     fixture.produce(id);
@@ -226,7 +222,7 @@ class PartitionTest {
   }
 
   @Test
-  void onlyAFreshReplicaIsRestoredAndOnlyFromWhatItKnows() {
+  void restoreRequiresEmptyReplicaAndKnownVersion() {
     fixture.raft.lead(1);
     fixture.store(1);
     ByteString image = fixture.partition.checkpoint();
@@ -240,10 +236,8 @@ class PartitionTest {
         .isInstanceOf(IllegalStateException.class);
   }
 
-  // --------------------------------------------------------------------------------- listOffsets
-
   @Test
-  void theCommittedEndIsGivenBeforeTheLocalWrite() {
+  void latestOffsetDoesNotWaitForLocalWrite() {
     fixture.raft.lead(3);
     fixture.raft.writeBeforeApply = false;
     fixture.store(4);
@@ -254,7 +248,7 @@ class PartitionTest {
   }
 
   @Test
-  void latestIsRefusedWhereItCouldBeOld() {
+  void latestOffsetRequiresConfirmedLeader() {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.quorumContact = false;
@@ -272,9 +266,9 @@ class PartitionTest {
     assertThat(fixture.partition.latestOffset().offset()).isEqualTo(4);
   }
 
-  /** Whoever waits here for records would wait until the disk answers. */
+  /** Otherwise a fetch would wait on the old leader for as long as its disk hangs. */
   @Test
-  void readersAreSentOnAlsoWhileTheStateMachineHasNotHeardOfTheNextLeader() {
+  void rejectsReadsBeforeStateMachineLearnsOfStepDown() {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.deposed(2);
@@ -294,10 +288,8 @@ class PartitionTest {
         .isEqualTo(-1);
   }
 
-  // ---------------------------------------------------------------------------------- life cycle
-
   @Test
-  void aReplicaThatFailedSaysSo() {
+  void failedReplicaReportsStorageError() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> inFlight = fixture.produce(Batches.plain(1, 1));
     fixture.partition.failed("disk is gone");

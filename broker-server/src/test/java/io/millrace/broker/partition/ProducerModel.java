@@ -13,10 +13,8 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * An idempotent client with up to five batches in flight, against a sequencer. It keeps to the
- * rules of the protocol and to nothing else: answers reach it in any order of batches, or never.
- * Five are counted from the oldest batch without a certain answer, whether or not those behind it
- * have theirs: the broker remembers the last five.
+ * Models an idempotent producer whose responses arrive in any order, or never. It has at most five
+ * batches in flight, counted from the oldest unresolved one, because the broker remembers five.
  */
 final class ProducerModel {
 
@@ -37,10 +35,10 @@ final class ProducerModel {
     Stage stage = Stage.NEW;
     boolean resume;
 
-    /** The broker does not know this producer: goes out again alone, and resumes. */
+    /** Rejected as an unknown producer. It is resent alone, with the resume flag. */
     boolean mustResume;
 
-    /** An attempt ended without a certain answer, so the batch may be stored. */
+    /** An attempt had an unknown outcome, so the batch may be stored. */
     boolean maybeStored;
 
     long offset = -1;
@@ -62,8 +60,8 @@ final class ProducerModel {
   private final Deque<Copy> stale = new ArrayDeque<>();
 
   /**
-   * Nothing follows a resuming batch before its answer. Needed only where sequences wrap: sequence
-   * 0 behind a resuming batch that got lost would look like a start.
+   * Blocks sends until a resuming batch has its response. If that batch were lost, a following
+   * sequence that had wrapped to 0 would look like a new producer.
    */
   private final boolean resumesAlone;
 
@@ -76,9 +74,7 @@ final class ProducerModel {
     this.resumesAlone = firstSequence != 0;
   }
 
-  // --------------------------------------------------------------------------------- actions
-
-  /** Sends the first batch that waits, a new one if none does. */
+  /** Sends the first waiting batch, or else a new one. */
   void send(boolean lostOnTheWay) {
     if (resumesAlone && batches.stream().anyMatch(b -> b.resume && b.stage == Stage.IN_FLIGHT)) {
       return;
@@ -116,7 +112,7 @@ final class ProducerModel {
     return fixture.send(bytes.duplicate(), 0, resume);
   }
 
-  /** The client reads the answer of one batch in flight, or gives up waiting for it. */
+  /** Reads the response for one batch in flight, or times it out. */
   void readAnswer(int which, boolean timesOut) {
     List<Sent> flying = batches.stream().filter(b -> b.stage == Stage.IN_FLIGHT).toList();
     if (flying.isEmpty()) {
@@ -160,7 +156,7 @@ final class ProducerModel {
     }
   }
 
-  /** A broken connection delivers an old request after all; nobody reads the answer. */
+  /** Delivers a delayed request from a broken connection and ignores the response. */
   void deliverStale() {
     if (!stale.isEmpty()) {
       Copy copy = stale.removeFirst();
@@ -168,12 +164,10 @@ final class ProducerModel {
     }
   }
 
-  /** Longer ago than any network keeps a packet. */
+  /** Drops the delayed requests, as the network eventually does. */
   void forgetStale() {
     stale.clear();
   }
-
-  // ----------------------------------------------------------------------------------- state
 
   private Sent last() {
     return batches.get(batches.size() - 1);
@@ -202,7 +196,7 @@ final class ProducerModel {
     return inFlight() == 0 && firstWaiting() == null;
   }
 
-  /** Resolves everything with a broker that works. */
+  /** Resolves all batches against a healthy broker. */
   void finish() {
     for (int round = 0; round < 20 * (batches.size() + 1) && !nothingUnresolved(); round++) {
       for (int i = 0; i < MAX_IN_FLIGHT; i++) {
@@ -218,7 +212,7 @@ final class ProducerModel {
     assertThat(nothingUnresolved()).as("every batch ends").isTrue();
   }
 
-  /** What was acknowledged is in the log where the receipt says, once, in order; nothing else. */
+  /** Checks that every acknowledged batch is stored once, in order, at its acknowledged offset. */
   void check() {
     List<BatchId> stored = new ArrayList<>();
     List<Long> offsets = new ArrayList<>();

@@ -10,10 +10,7 @@ import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResult;
 import java.util.Iterator;
 
-/**
- * A reader with a limit of records, over all partitions of a fixture. It hands over nothing beyond
- * what the last answer that raised it allows, and does no arithmetic of its own.
- */
+/** Models a client that relies on {@code deliverUpTo} alone to respect its prefetch limit. */
 final class ReaderModel {
 
   private final FetchFixture fixture;
@@ -22,7 +19,7 @@ final class ReaderModel {
   private final int partitions;
   private final long[] position;
   private final long[] deliverUpTo;
-  private final long[] handedOver;
+  private final long[] delivered;
   private final long[] processed;
 
   ReaderModel(FetchFixture fixture, long prefetch, long cap) {
@@ -32,7 +29,7 @@ final class ReaderModel {
     this.partitions = fixture.partitions.size();
     this.position = new long[partitions];
     this.deliverUpTo = new long[partitions];
-    this.handedOver = new long[partitions];
+    this.delivered = new long[partitions];
     this.processed = new long[partitions];
   }
 
@@ -44,7 +41,7 @@ final class ReaderModel {
     return sum;
   }
 
-  /** Fetches once; true = records came. */
+  /** Fetches once and returns whether records arrived. */
   boolean fetch(int maxBytes) {
     FetchRequest.Builder request =
         FetchRequest.newBuilder()
@@ -63,7 +60,7 @@ final class ReaderModel {
       mustAnswer |= ready && inFlight() < prefetch && (cap == 0 || here < cap);
     }
     Fetch fetch = fixture.fetch(request);
-    assertThat(fetch.done()).as("ready data and credit imply an answer").isEqualTo(mustAnswer);
+    assertThat(fetch.done()).as("data and credit imply a response").isEqualTo(mustAnswer);
     if (!fetch.done()) {
       fixture.timer.advance(500);
     }
@@ -92,28 +89,28 @@ final class ReaderModel {
     }
   }
 
-  /** Hands over all that is allowed. */
-  void handOver() {
+  /** Delivers all records that the broker allows. */
+  void deliver() {
     long held = 0;
     for (int i = 0; i < partitions; i++) {
-      handedOver[i] = Math.max(handedOver[i], deliverUpTo[i]);
-      long heldHere = handedOver[i] - processed[i];
+      delivered[i] = Math.max(delivered[i], deliverUpTo[i]);
+      long heldHere = delivered[i] - processed[i];
       if (cap > 0) {
         assertThat(heldHere).as("cap of a partition").isLessThanOrEqualTo(cap);
       }
       held += heldHere;
     }
-    assertThat(held).as("handed over and not processed").isLessThanOrEqualTo(prefetch);
+    assertThat(held).as("delivered but unprocessed").isLessThanOrEqualTo(prefetch);
   }
 
-  /** Processes up to so many records of one partition. */
+  /** Processes some delivered records of one partition. */
   void process(int partition, long records) {
     int i = partition % partitions;
-    processed[i] = Math.min(handedOver[i], processed[i] + records);
+    processed[i] = Math.min(delivered[i], processed[i] + records);
   }
 
   void processAll() {
-    System.arraycopy(handedOver, 0, processed, 0, partitions);
+    System.arraycopy(delivered, 0, processed, 0, partitions);
   }
 
   boolean atEnd() {

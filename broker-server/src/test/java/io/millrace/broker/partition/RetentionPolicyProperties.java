@@ -12,12 +12,10 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 import net.jqwik.api.constraints.LongRange;
 
-/** What the limits of a topic take away, compared with the records themselves. */
+/** Checks retention decisions against the true age and size of each record. */
 class RetentionPolicyProperties {
 
-  /**
-   * When a record was really appended: at or after the log time in force, by less than a second.
-   */
+  /** A record with its true append time, which is less than a second after the log time. */
   private record Record(long appendedMillis, long bytes) {}
 
   private static final class Topic {
@@ -26,7 +24,7 @@ class RetentionPolicyProperties {
     long logTime;
     long clock = 1_000_000;
 
-    /** A leader's log: TIME when a second has passed, segments of some records. */
+    /** Models a leader's log, with small segments and at most one TIME entry per second. */
     Topic(Random random, int count, int perSegment) {
       long base = 0;
       long bytes = 0;
@@ -56,7 +54,7 @@ class RetentionPolicyProperties {
   }
 
   @Property(tries = 500)
-  void noRecordGoesBeforeItsTimeAndNoneStaysMuchLonger(
+  void deletesRecordsSoonAfterTheyExpireAndNeverBefore(
       @ForAll @LongRange(min = 1, max = 100_000) long seed,
       @ForAll @IntRange(min = 1, max = 80) int count,
       @ForAll @IntRange(min = 1, max = 12) int perSegment,
@@ -70,7 +68,7 @@ class RetentionPolicyProperties {
 
     assertThat(topic.records.subList(0, (int) start))
         .allSatisfy(r -> assertThat(now - r.appendedMillis).isGreaterThanOrEqualTo(millis));
-    // What stays is in a segment whose youngest record may still be young.
+    // A remaining record is in a segment whose newest record may not have expired.
     for (SegmentStats segment : topic.segments) {
       long youngest = segment.active() ? topic.logTime : segment.lastLogTime();
       if (segment.endOffset() > start && segment.baseOffset() <= start) {
@@ -83,7 +81,7 @@ class RetentionPolicyProperties {
   }
 
   @Property(tries = 500)
-  void fourFifthsOfTheBytesStayAndNotMuchMoreThanASegmentAboveThem(
+  void keepsFourFifthsOfSizeLimitPlusAboutOneSegment(
       @ForAll @LongRange(min = 1, max = 100_000) long seed,
       @ForAll @IntRange(min = 1, max = 80) int count,
       @ForAll @IntRange(min = 1, max = 12) int perSegment,
@@ -103,7 +101,7 @@ class RetentionPolicyProperties {
   }
 
   @Property(tries = 300)
-  void theStartNeverGoesBackNorBeyondWhatIsCommitted(
+  void logStartOffsetStaysBetweenOldValueAndHighWatermark(
       @ForAll @LongRange(min = 1, max = 100_000) long seed,
       @ForAll @IntRange(min = 1, max = 60) int count,
       @ForAll @IntRange(min = 0, max = 60) int from,
@@ -116,7 +114,7 @@ class RetentionPolicyProperties {
             .logStartOffset(
                 topic.segments, logStartOffset, end, topic.logTime, topic.clock + 1_000_000);
     assertThat(start).isBetween(logStartOffset, end);
-    // As long as the active segment holds what is not committed, it stays as a whole.
+    // A segment with uncommitted records is kept whole.
     assertThat(topic.segments)
         .filteredOn(s -> s.endOffset() > end)
         .allSatisfy(
@@ -124,7 +122,7 @@ class RetentionPolicyProperties {
   }
 
   @Example
-  void withoutLimitsNothingGoes() {
+  void deletesNothingWithoutLimits() {
     Topic topic = new Topic(new Random(1), 50, 3);
     assertThat(RetentionPolicy.NONE.isUnlimited()).isTrue();
     assertThat(
@@ -144,7 +142,7 @@ class RetentionPolicyProperties {
   }
 
   @Example
-  void withoutLogTimeASegmentIsAsOldAsTheNextThatHasOne() {
+  void segmentWithoutLogTimeUsesNextSegmentsTime() {
     List<SegmentStats> segments =
         List.of(
             new SegmentStats(0, 10, 100, -1, false),
@@ -158,7 +156,7 @@ class RetentionPolicyProperties {
   }
 
   @Example
-  void theActiveSegmentNeverGoesBecauseOfItsSize() {
+  void sizeLimitNeverDeletesActiveSegment() {
     List<SegmentStats> segments =
         List.of(new SegmentStats(0, 10, 5000, 1, false), new SegmentStats(10, 20, 9000, -1, true));
     assertThat(new RetentionPolicy(0, 1000).logStartOffset(segments, 0, 20, 1, 2)).isEqualTo(10);

@@ -70,7 +70,7 @@ final class SequencerFixture {
         new AppendOptions(expectedTerm, resume, null),
         r -> {
           if (!result.complete(r)) {
-            throw new AssertionError("answered twice: " + r);
+            throw new AssertionError("completed twice: " + r);
           }
         });
     return result;
@@ -87,7 +87,7 @@ final class SequencerFixture {
 
   static ErrorCode code(CompletableFuture<AppendResult> result) {
     if (!result.isDone()) {
-      throw new AssertionError("not answered yet");
+      throw new AssertionError("not completed yet");
     }
     AppendResult done = result.join();
     return done.error() != null ? done.error().code() : ErrorCode.NONE;

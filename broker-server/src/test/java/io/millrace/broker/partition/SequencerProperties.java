@@ -13,18 +13,18 @@ import net.jqwik.api.Provide;
 import net.jqwik.api.RandomDistribution;
 import net.jqwik.api.constraints.IntRange;
 
-/** Idempotent producers with five batches in flight, against everything that can go wrong. */
+/** Runs idempotent producers against random failures. */
 class SequencerProperties {
 
   private static final int STEPS = 200;
 
   @Property(tries = 2000)
-  void whatAProducerSendsIsStoredOnceAndInOrder(@ForAll("steps") List<Integer> steps) {
+  void storesBatchesOnceAndInOrder(@ForAll("steps") List<Integer> steps) {
     new Run().run(steps, 0);
   }
 
   @Property(tries = 700)
-  void alsoWhenItResumesAndItsSequenceWraps(
+  void storesBatchesOnceAndInOrderWhenSequenceWraps(
       @ForAll("steps") List<Integer> steps,
       @ForAll @IntRange(min = Integer.MAX_VALUE - 100) int firstSequence) {
     new Run().run(steps, firstSequence);
@@ -132,7 +132,7 @@ class SequencerProperties {
       }
     }
 
-    /** Raft refuses one proposal and takes the next. */
+    /** Makes Raft reject one proposal and accept the next. */
     private void rejectOne(ProducerModel producer) {
       if (fixture.raft.mode == FakeRaft.Mode.ACCEPT) {
         fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
@@ -141,7 +141,7 @@ class SequencerProperties {
       }
     }
 
-    /** Longer than any delivery timeout passes, so all producers are forgotten. */
+    /** Advances the clock until all producers expire. */
     private void expire() {
       boolean resolved = Stream.of(producers).allMatch(ProducerModel::nothingUnresolved);
       if (resolved && fixture.raft.isLeader() && fixture.raft.inFlight() == 0 && !full) {

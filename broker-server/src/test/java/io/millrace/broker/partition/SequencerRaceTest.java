@@ -25,7 +25,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Many event loops and one FSM thread at one sequencer. */
+/** Runs many producer threads and one apply thread against a sequencer. */
 @Timeout(60)
 class SequencerRaceTest {
 
@@ -33,7 +33,7 @@ class SequencerRaceTest {
   private static final int BATCHES = 5000;
   private static final int IN_FLIGHT = 5;
 
-  /** Commits what is proposed, at once, on its own thread. */
+  /** Commits each proposal at once on its own thread. */
   private static final class EagerRaft implements RaftGroup {
     private record Proposed(ByteBuffer batch, ProposalCallback callback) {}
 
@@ -127,7 +127,7 @@ class SequencerRaceTest {
           state.producers(),
           () -> 0);
 
-  /** Sends all its batches, again and in order whenever one is refused; returns their offsets. */
+  /** Sends all batches, retrying in order after a rejection, and returns their offsets. */
   private List<Long> produce(long producer) throws Exception {
     List<Long> offsets = new ArrayList<>();
     List<CompletableFuture<AppendResult>> flying = new ArrayList<>();
@@ -147,7 +147,7 @@ class SequencerRaceTest {
       ErrorCode code = result.error().code();
       assertThat(code).isIn(ErrorCode.THROTTLED, ErrorCode.OUT_OF_ORDER_SEQUENCE);
       for (CompletableFuture<AppendResult> other : flying) {
-        other.get(10, TimeUnit.SECONDS); // behind the closed lane: refused as well
+        other.get(10, TimeUnit.SECONDS); // Batches after a rejected one are rejected too.
       }
       flying.clear();
       next = acknowledged;

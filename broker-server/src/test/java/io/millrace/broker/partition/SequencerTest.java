@@ -38,10 +38,8 @@ class SequencerTest {
     return fixture.send(id);
   }
 
-  // -------------------------------------------------------------------------------- receipts
-
   @Test
-  void aReceiptNamesOffsetTermAndPolicyAndComesWhenTheEntryIsApplied() {
+  void acknowledgesWithOffsetAndTermWhenApplied() {
     fixture.raft.lead(5);
     CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 3));
     CompletableFuture<AppendResult> second = fixture.send(Batches.plain(2, 10));
@@ -55,7 +53,7 @@ class SequencerTest {
   }
 
   @Test
-  void receiptsComeInTheOrderOfTheLog() {
+  void acknowledgesInLogOrder() {
     fixture.raft.lead(1);
     List<Long> offsets = new ArrayList<>();
     for (int i = 0; i < 5; i++) {
@@ -109,7 +107,7 @@ class SequencerTest {
   }
 
   @Test
-  void aReceiverThatThrowsHurtsNobody() {
+  void throwingCallbackDoesNotAffectOthers() {
     fixture.raft.lead(1);
     ByteBuffer bad = Batches.of(batch(PRODUCER, 0, 2), 10);
     fixture.sequencer.append(
@@ -123,10 +121,8 @@ class SequencerTest {
     assertThat(next.join().baseOffset()).isEqualTo(2);
   }
 
-  // ---------------------------------------------------------------------------------- checks
-
   @Test
-  void aRecordOfExactlyTheLargestSizeIsTaken() {
+  void acceptsRecordOfMaximumSize() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> sent = fixture.send(Batches.plain(1, 1024 * 1024));
     fixture.raft.commitAll();
@@ -150,10 +146,8 @@ class SequencerTest {
     assertThat(fixture.counters.producesRejected(ErrorCode.CORRUPT_BATCH)).isEqualTo(1);
   }
 
-  // ------------------------------------------------------------------------------ leadership
-
   @Test
-  void aFollowerNamesTheLeaderAndAnElectedLeaderWaitsForItsStart() {
+  void followerRedirectsAndNewLeaderIsNotReady() {
     fixture.raft.lead(1);
     fixture.raft.stepDown(3, 0);
     CompletableFuture<AppendResult> atFollower = send(batch(PRODUCER, 0, 1));
@@ -167,7 +161,7 @@ class SequencerTest {
   }
 
   @Test
-  void aRequestOfAnotherTermIsRefusedAndClosesTheLane() {
+  void staleTermRejectsBatchAndItsSuccessors() {
     fixture.raft.lead(5);
     ByteBuffer batch = Batches.of(batch(PRODUCER, 0, 1), 10);
     assertThat(code(fixture.send(batch, 4, false))).isEqualTo(ErrorCode.STALE_TERM);
@@ -176,7 +170,7 @@ class SequencerTest {
   }
 
   @Test
-  void aStepDownMakesTheOutcomeUnknownAndTheRetryFindsIt() {
+  void retryResolvesUnknownOutcomeAfterStepDown() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> survives = send(batch(PRODUCER, 0, 1));
     CompletableFuture<AppendResult> isLost = send(batch(PRODUCER, 1, 1));
@@ -208,7 +202,7 @@ class SequencerTest {
   }
 
   @Test
-  void aBatchToldUnknownThatIsAppliedAfterAllAnswersItsRetry() {
+  void lateCommitAcknowledgesWaitingRetry() {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
     fixture.raft.rejectionIsCertain = false;
@@ -224,7 +218,7 @@ class SequencerTest {
   }
 
   @Test
-  void aBatchToldUnknownEndsWithTheTermForItsRetry() {
+  void endOfTermFailsWaitingRetry() {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
     fixture.raft.rejectionIsCertain = false;
@@ -239,14 +233,14 @@ class SequencerTest {
   }
 
   @Test
-  void aFailureThatComesLateOrTwiceChangesNothing() {
+  void ignoresLateAndRepeatedFailures() {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.REJECT_LATER;
     CompletableFuture<AppendResult> result = send(batch(PRODUCER, 0, 1));
     assertThat(result).isNotDone();
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
     fixture.raft.stepDown(2, 0);
-    fixture.raft.lead(3); // the new term answers what raft has not
+    fixture.raft.lead(3); // The new term fails the proposals that Raft left open.
     assertThat(code(result)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     CompletableFuture<AppendResult> again = send(batch(PRODUCER, 0, 1));
     fixture.raft.tellRejected();
@@ -256,7 +250,7 @@ class SequencerTest {
   }
 
   @Test
-  void proposeThatThrowsIsReportedAndUnknown() {
+  void exceptionFromProposeIsFatalWithUnknownOutcome() {
     fixture.raft.lead(1);
     fixture.raft.mode = FakeRaft.Mode.THROW;
     assertThat(code(send(batch(PRODUCER, 0, 1)))).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
@@ -265,7 +259,7 @@ class SequencerTest {
   }
 
   @Test
-  void stopAnswersEverything() {
+  void stopFailsAllRequests() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> inFlight = send(batch(PRODUCER, 0, 1));
     CompletableFuture<AppendResult> parked = send(batch(PRODUCER, 0, 1));
@@ -275,13 +269,11 @@ class SequencerTest {
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.SHUTTING_DOWN);
     fixture.raft.lead(2);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.SHUTTING_DOWN);
-    fixture.raft.commitAll(); // late: no second answer
+    fixture.raft.commitAll(); // Must not complete a second time.
   }
 
-  // -------------------------------------------------------------------------------- admission
-
   @Test
-  void aFullPartitionThrottlesAndTakesAgainWhatComesNext() {
+  void throttlesAtPendingLimitAndRecovers() {
     fixture.raft.lead(1);
     ByteBuffer large = Batches.of(batch(PRODUCER, 0, 1), 4000);
     assertThat(fixture.send(large)).isNotDone();
@@ -321,7 +313,7 @@ class SequencerTest {
   }
 
   @Test
-  void aFullPartitionTakesNoRecordsAndItsLogStartMovesAllTheSame() {
+  void fullPartitionRejectsRecordsButAllowsDeletion() {
     fixture.raft.lead(1);
     ByteBuffer batch = Batches.plain(1, 100);
     int size = batch.remaining();
@@ -344,17 +336,17 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(moved.join()).as("deleting records still works").isNull();
     fixture.heldBytes = 0;
-    assertThat(fixture.send(Batches.plain(1, 100))).as("by itself").isNotDone();
+    assertThat(fixture.send(Batches.plain(1, 100))).as("accepted again").isNotDone();
     fixture.sequencer.setMaxPartitionBytes(0);
     fixture.heldBytes = Long.MAX_VALUE / 2;
     assertThat(fixture.send(Batches.plain(1, 100))).as("without a limit").isNotDone();
   }
 
-  /** What no majority stores would stand in this log in front of everything else. */
+  /** An entry that no majority can store would block all later entries. */
   @Test
-  void noRecordsAreTakenWhileTheDisksOfAMajorityAreFullAndTheLogStartMovesAllTheSame() {
+  void fullDisksOnMajorityRejectRecordsButAllowDeletion() {
     fixture.raft.lead(1);
-    fixture.raft.withoutRoom = List.of(2, 3);
+    fixture.raft.lowOnSpace = List.of(2, 3);
     CompletableFuture<AppendResult> rejected = fixture.send(Batches.plain(1, 100));
     assertThat(code(rejected)).isEqualTo(ErrorCode.DISK_FULL);
     assertThat(ErrorCode.DISK_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
@@ -363,12 +355,12 @@ class SequencerTest {
     fixture.sequencer.moveLogStart(1, moved::complete);
     fixture.raft.commitAll();
     assertThat(moved.join()).as("deleting records still works").isNull();
-    fixture.raft.withoutRoom = List.of();
-    assertThat(fixture.send(Batches.plain(1, 100))).as("by itself").isNotDone();
+    fixture.raft.lowOnSpace = List.of();
+    assertThat(fixture.send(Batches.plain(1, 100))).as("accepted again").isNotDone();
   }
 
   @Test
-  void theBudgetOfTheBrokerIsSharedAndGivenBack() {
+  void sharesAndReleasesBrokerBudget() {
     fixture = new SequencerFixture(SequencerFixture.SETTINGS, 1000);
     assertThat(fixture.budget.tryAcquire(900)).isTrue(); // another partition
     fixture.raft.lead(1);
@@ -382,16 +374,15 @@ class SequencerTest {
     assertThat(fixture.budget.used()).isZero();
   }
 
-  /** Design review A10.2. */
   @Test
-  void a10_2_afterAThrottledFirstBatchOfAnUnknownProducerTheSecondDoesNotGetIn() {
+  void secondBatchCannotOvertakeThrottledFirstBatch() {
     fixture.raft.lead(1);
     assertThat(fixture.send(Batches.plain(1, 4000))).isNotDone();
     BatchId first = batch(PRODUCER, 0, 10);
     BatchId second = batch(PRODUCER, 10, 10);
     ByteBuffer firstBatch = Batches.of(first, 100);
     assertThat(code(fixture.send(firstBatch))).isEqualTo(ErrorCode.THROTTLED);
-    fixture.raft.commitAll(); // there is room again
+    fixture.raft.commitAll(); // Capacity is available again.
     assertThat(code(send(second))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     CompletableFuture<AppendResult> retry = fixture.send(firstBatch);
     CompletableFuture<AppendResult> secondRetry = send(second);
@@ -402,11 +393,9 @@ class SequencerTest {
     assertThat(fixture.stored().subList(1, 3)).containsExactly(first, second);
   }
 
-  /**
-   * Followers can be faster than the disk of their leader, which keeps on the heap what it lacks.
-   */
+  /** Followers can commit an entry while the leader still holds it on the heap. */
   @Test
-  void whatIsAcknowledgedTakesRoomUntilTheLeaderHasWrittenIt() {
+  void acknowledgedBatchUsesBudgetUntilWrittenLocally() {
     fixture.raft.lead(1);
     fixture.raft.writeBeforeApply = false;
     int entries = 0;
@@ -428,11 +417,8 @@ class SequencerTest {
     assertThat(fixture.budget.used()).isZero();
   }
 
-  // --------------------------------------------------------------------------------- transfer
-
-  /** Design review A10.1. */
   @Test
-  void a10_1_aTransferBetweenTwoBatchesInFlightLetsNoLaterBatchOvertake() {
+  void failedTransferDoesNotReorderBatches() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 1));
     CompletableFuture<Void> drained = fixture.sequencer.closeForTransfer();
@@ -444,7 +430,7 @@ class SequencerTest {
     assertThat(drained).isCompleted();
     fixture.raft.transferLeadership(2);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.NOT_LEADER);
-    fixture.raft.transferFailed(); // the same term goes on
+    fixture.raft.transferFailed(); // The same term resumes.
     assertThat(fixture.raft.rejected()).as("nothing for raft to reject").isZero();
 
     CompletableFuture<AppendResult> third = send(batch(PRODUCER, 2, 1));
@@ -456,13 +442,13 @@ class SequencerTest {
     assertThat(thirdRetry.join().baseOffset()).isEqualTo(2);
   }
 
-  /** The same with a raft that transfers by itself: what it rejected is not overtaken either. */
+  /** Raft can also start a transfer without draining first. */
   @Test
-  void a10_1_afterAnUndrainedTransferNothingIsTakenBeforeTheRejectionsAreKnown() {
+  void undrainedTransferBlocksBatchesUntilRejectionsArrive() {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
-    fixture.raft.mode = FakeRaft.Mode.REJECT_LATER; // it transfers, and has not told us yet
+    fixture.raft.mode = FakeRaft.Mode.REJECT_LATER; // Raft has started a transfer without notice.
     CompletableFuture<AppendResult> second = send(batch(PRODUCER, 1, 1));
     fixture.raft.beginTransfer();
     fixture.raft.transferFailed();
@@ -500,8 +486,6 @@ class SequencerTest {
     fixture.raft.lead(3);
     assertThat(send(batch(PRODUCER, 0, 1))).isNotDone();
   }
-
-  // --------------------------------------------------------------------------------- log time
 
   @Test
   void timeComesBeforeTheFirstBatchAndThenOnceASecond() throws Exception {
@@ -547,14 +531,14 @@ class SequencerTest {
   }
 
   @Test
-  void aRefusedBatchProposesNoTime() {
+  void rejectedBatchProposesNoTimeEntry() {
     fixture.raft.lead(1);
     assertThat(code(send(batch(PRODUCER, 5, 1)))).isEqualTo(ErrorCode.UNKNOWN_PRODUCER);
     assertThat(fixture.raft.proposals()).isZero();
   }
 
   @Test
-  void idleProducersAreForgottenThroughTheLogAndResume() throws Exception {
+  void idleProducersExpireAndCanResume() throws Exception {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
@@ -578,7 +562,7 @@ class SequencerTest {
   }
 
   @Test
-  void aStepOfTheClockMakesNoProducerIdle() {
+  void clockJumpDoesNotExpireProducers() {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
@@ -589,7 +573,7 @@ class SequencerTest {
   }
 
   @Test
-  void idleProducersAreForgottenAlsoWhenOnlyNewOnesCome() {
+  void expiresProducersEvenWhenAllBatchesAreRejected() {
     fixture = new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, 3_600_000, 1, 0), 4096);
     fixture.raft.lead(1);
     send(batch(1, 0, 1));
@@ -604,7 +588,7 @@ class SequencerTest {
   }
 
   @Test
-  void aBatchBehindTheExpiryOfItsOwnProducerIsStored() {
+  void storesBatchThatFollowsItsProducersExpiry() {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();

@@ -9,7 +9,7 @@ final class TestClock {
 
   volatile long millis = START;
 
-  /** How much of it was no time that passed. */
+  /** The part of the current time that is due to clock jumps. */
   private volatile long stepped;
 
   final ClusterClock cluster = new ClusterClock(() -> millis, () -> millis - stepped);

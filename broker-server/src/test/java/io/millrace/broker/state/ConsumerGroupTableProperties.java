@@ -17,7 +17,7 @@ import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
 import net.jqwik.api.Tuple;
 
-/** Random commands of members that are late, doubled, released and fenced. */
+/** Applies random commands, including late, duplicate and fenced ones. */
 class ConsumerGroupTableProperties {
 
   private static final long END = 60;
@@ -77,7 +77,8 @@ class ConsumerGroupTableProperties {
   }
 
   @Property(tries = 2000)
-  void fencesNeverGoBackAndOnlyTheirHolderCommits(@ForAll("histories") List<GroupCommand> history) {
+  void fenceEpochNeverDecreasesAndOnlyOwnerCommits(
+      @ForAll("histories") List<GroupCommand> history) {
     ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
     for (GroupCommand command : history) {
       GroupOffsets before = table.get("g");

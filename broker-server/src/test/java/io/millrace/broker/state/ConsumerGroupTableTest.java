@@ -60,13 +60,11 @@ class ConsumerGroupTableTest {
     return table.get("billing");
   }
 
-  // --------------------------------------------------------------------------------------- claim
-
   @Test
-  void theFirstClaimStartsWhereItsPolicySaysAndThatIsStored() {
+  void firstClaimStoresItsStartOffset() {
     assertThat(claim(5, "a", StartPolicy.START_LATEST).started()).isTrue();
     assertThat(now().processed()).isEqualTo(ProcessedOffsets.upTo(END));
-    // Nothing was committed since: a start that was only answered would be resolved anew.
+    // The start must be stored, or the next claim would resolve it again.
     GroupOutcome next = table.apply(claimOf(6, "b"), LOG_START, END + 50);
     assertThat(next.started()).isFalse();
     assertThat(next.after().processed().offset()).isEqualTo(END);
@@ -84,7 +82,7 @@ class ConsumerGroupTableTest {
   }
 
   @Test
-  void aStartOffsetIsBroughtIntoTheLog() {
+  void clampsStartOffsetToLog() {
     assertThat(claim(5, "a", StartPolicy.START_OFFSET).after().processed().offset()).isEqualTo(55);
     table.apply(
         GroupCommand.newBuilder()
@@ -102,14 +100,14 @@ class ConsumerGroupTableTest {
   }
 
   @Test
-  void aClaimWithoutAStartNeedsACommittedOffsetAndChangesNothing() {
+  void claimWithoutStartPolicyRequiresCommittedOffset() {
     GroupOutcome refused = claim(5, "a", StartPolicy.START_NONE);
     assertThat(refused.error()).isEqualTo(ErrorCode.NO_OFFSET);
     assertThat(now()).isNull();
   }
 
   @Test
-  void aNewerClaimFencesTheOlderOneAtOnceAndForGood() {
+  void newerClaimFencesOlderOne() {
     claim(5, "a");
     commit(at(5, 40));
     assertThat(claim(7, "b").after().processed().offset()).isEqualTo(40);
@@ -122,7 +120,7 @@ class ConsumerGroupTableTest {
   }
 
   @Test
-  void theSameClaimAgainIsTheSameClaim() {
+  void claimIsIdempotent() {
     claim(5, "a");
     commit(at(5, 40));
     GroupOutcome again = claim(5, "a");
@@ -130,10 +128,8 @@ class ConsumerGroupTableTest {
     assertThat(again.after().processed().offset()).isEqualTo(40);
   }
 
-  // -------------------------------------------------------------------------------------- commit
-
   @Test
-  void whatIsProcessedOnlyGrowsExceptByARewind() {
+  void processedOffsetsShrinkOnlyOnRewind() {
     claim(5, "a");
     commit(at(5, 40, 45L, 50L));
     commit(at(5, 30));
@@ -167,7 +163,7 @@ class ConsumerGroupTableTest {
   }
 
   @Test
-  void aCommitOfWhatIsNotCommittedYetIsRefused() {
+  void rejectsCommitAboveHighWatermark() {
     claim(5, "a");
     assertThat(commit(at(5, END)).accepted()).isTrue();
     GroupOutcome beyond = commit(at(5, END + 1));
@@ -176,10 +172,8 @@ class ConsumerGroupTableTest {
     assertThat(commit(at(5, 50, END, END + 1)).error()).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
   }
 
-  // --------------------------------------------------------------------------------------- tools
-
   @Test
-  void aToolCommitsOnlyWhileNobodyHoldsAClaimOrWithAFence() {
+  void adminCommitRequiresInactiveGroupOrFence() {
     assertThat(commit(at(0, 30)).accepted()).isTrue();
     claim(5, "a");
     GroupOutcome refused = commit(at(0, 50));
@@ -191,14 +185,14 @@ class ConsumerGroupTableTest {
     assertThat(now().processed().offset()).isEqualTo(20);
     assertThat(now().held()).isFalse();
     assertThat(commit(at(5, 60)).error()).isEqualTo(ErrorCode.CLAIM_FENCED);
-    // Sent twice: no claim came in between.
+    // A retry succeeds if no claim came in between.
     assertThat(commit(at(0, 20).setFenceEpoch(8).setRewind(true)).accepted()).isTrue();
     assertThat(claim(7, "late").error()).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(claim(9, "b").after().processed().offset()).isEqualTo(20);
   }
 
   @Test
-  void aDeletedGroupIsNotBroughtBackByWhatComesLate() {
+  void lateCommandsDoNotReviveDeletedGroup() {
     claim(5, "a");
     commit(at(5, 40));
     assertThat(erase(4).error()).isEqualTo(ErrorCode.CLAIM_FENCED);
@@ -230,7 +224,7 @@ class ConsumerGroupTableTest {
   }
 
   @Test
-  void whatIsMalformedIsRefusedAndWhatIsUnknownStopsTheReplica() {
+  void rejectsMalformedCommandsAndThrowsOnUnknownOnes() {
     claim(5, "a");
     assertThat(commit(at(5, 40, 30L, 50L)).error()).isEqualTo(ErrorCode.MALFORMED_REQUEST);
     assertThatThrownBy(() -> apply(GroupCommand.newBuilder()))
@@ -246,10 +240,8 @@ class ConsumerGroupTableTest {
     assertThat(table.get("new")).isNull();
   }
 
-  // --------------------------------------------------------------------------------------- image
-
   @Test
-  void anImageIsTheWholeTableAndItsBytesAreCounted() {
+  void restoresTableAndHeapUsageFromImage() {
     claim(5, "a");
     commit(at(5, 40, 45L, 50L).setMetadata("note").setTimeMillis(77));
     table.apply(

@@ -13,12 +13,12 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
 
-/** Sets of processed records against bits. */
+/** Compares {@link ProcessedOffsets} with a bit set. */
 class ProcessedOffsetsProperties {
 
   private static final int SPACE = 120;
 
-  /** An offset and gaps and lengths of the ranges above it; lengths of 0 make ranges touch. */
+  /** Generates an offset and ranges above it, some of them adjacent. */
   @Provide
   Arbitrary<ProcessedOffsets> sets() {
     Arbitrary<Integer> offset = Arbitraries.integers().between(0, 40);
@@ -56,7 +56,7 @@ class ProcessedOffsetsProperties {
   }
 
   @Property
-  void theOffsetIsTheFirstMissingRecordAndRangesDoNotTouch(@ForAll("sets") ProcessedOffsets set) {
+  void representationIsNormalized(@ForAll("sets") ProcessedOffsets set) {
     long last = set.offset();
     for (int i = 0; i < set.ranges(); i++) {
       assertThat(set.first(i)).isGreaterThan(last);
@@ -68,7 +68,7 @@ class ProcessedOffsetsProperties {
   }
 
   @Property
-  void unionIsTheUnion(
+  void unionMatchesBitSet(
       @ForAll("sets") ProcessedOffsets one, @ForAll("sets") ProcessedOffsets other) {
     BitSet expected = bits(one);
     expected.or(bits(other));
@@ -80,7 +80,7 @@ class ProcessedOffsetsProperties {
   }
 
   @Property
-  void whatIsMissingIsCounted(@ForAll("sets") ProcessedOffsets set) {
+  void countsUnprocessedOffsets(@ForAll("sets") ProcessedOffsets set) {
     BitSet bits = bits(set);
     for (int record = 0; record < SPACE; record++) {
       assertThat(set.contains(record)).isEqualTo(bits.get(record));
@@ -96,7 +96,7 @@ class ProcessedOffsetsProperties {
   }
 
   @Example
-  void tooManyRangesLoseTheHighestAndSkipNothing() {
+  void dropsHighestRangesAboveLimit() {
     long[] even = new long[2 * (ProcessedOffsets.MAX_RANGES + 5)];
     for (int i = 0; i < even.length / 2; i++) {
       even[2 * i] = 10L + 2 * i;
@@ -113,7 +113,7 @@ class ProcessedOffsetsProperties {
   }
 
   @Example
-  void faultsAreNamed() {
+  void describesInvalidRanges() {
     assertThat(ProcessedOffsets.validate(-1, List.of())).contains("-1", "negative");
     assertThat(ProcessedOffsets.validate(5, List.of(4L, 6L))).contains("4 to 6", "below 5");
     assertThat(ProcessedOffsets.validate(5, List.of(6L, 6L))).contains("6 to 6", "empty");

@@ -106,8 +106,6 @@ class ReaderTest {
     return cluster.seen(ApiKind.FETCH).stream().map(s -> (FetchRequest) s.request()).toList();
   }
 
-  // ------------------------------------------------------------------------------ reading
-
   @Test
   void readsInOrderWithOffsetsHeadersAndTimestamps() {
     List<Header> headers = List.of(new Header("h", bytes("x")));
@@ -124,7 +122,7 @@ class ReaderTest {
   }
 
   @Test
-  void onePartitionComesInOrder() {
+  void readsPartitionInOrder() {
     produce(0, 0, 5_000, 700);
     assertThat(values(read(reader(ReaderConfig.builder().build()), 5_000)))
         .isEqualTo(numbers(0, 5_000));
@@ -156,7 +154,7 @@ class ReaderTest {
     }
     int before = fetches().size();
     reader.poll(Duration.ofMillis(300));
-    // Long polls: three brokers are asked, not again and again.
+    // Idle brokers are long-polled, not polled in a loop.
     assertThat(fetches().size() - before).isLessThanOrEqualTo(6);
   }
 
@@ -177,7 +175,7 @@ class ReaderTest {
     Reader<byte[], byte[]> reader =
         reader(ReaderConfig.builder().prefetch(Prefetch.of(200).withMaxPollRecords(50)).build());
     assertThat(reader.poll(Duration.ofMillis(5_000))).hasSize(50);
-    // No poll from here on: credit is left, so fetches go out by themselves.
+    // Fetching continues without a poll while credit is left.
     produce(0, 100, 100, 50);
     await().until(() -> reader.health().contains("150 records buffered"));
     assertThat(values(read(reader, 150))).isEqualTo(numbers(50, 150));
@@ -202,9 +200,8 @@ class ReaderTest {
     }
   }
 
-  /** A batch far over the credit is kept back and handed over bit by bit, without being resent. */
   @Test
-  void batchLargerThanTheCreditIsKeptBack() {
+  void deliversOversizedBatchInPartsWithoutRefetching() {
     produce(0, 0, 50, 50);
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(3).build());
     List<String> all = new ArrayList<>();
@@ -218,7 +215,7 @@ class ReaderTest {
   }
 
   @Test
-  void keptBackRecordsOfSeveralBrokersAllCome() {
+  void deliversOversizedBatchesFromAllBrokers() {
     for (int p = 0; p < 6; p++) {
       produce(p, 0, 40, 20);
     }
@@ -243,7 +240,7 @@ class ReaderTest {
   }
 
   @Test
-  void byteLimitBoundsWhatIsFetchedAhead() {
+  void byteLimitBoundsPrefetching() {
     try (Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().batchBytes(2_000).build())) {
       for (int i = 0; i < 100; i++) {
@@ -263,8 +260,6 @@ class ReaderTest {
     }
     assertThat(read(reader, 99)).hasSize(99);
   }
-
-  // ------------------------------------------------------------------------------ positions
 
   @Test
   void seeksToOffsetsEndsAndTimes() {
@@ -287,7 +282,7 @@ class ReaderTest {
   }
 
   @Test
-  void whoWaitsForTheEndsHearsThatTheClientIsClosed() {
+  void closingClientFailsEndOffsets() {
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     cluster.script(
         (broker, kind, request) ->
@@ -310,9 +305,9 @@ class ReaderTest {
   }
 
   @Test
-  void seekDropsAnswersUnderWay() {
+  void seekDiscardsResponsesInFlight() {
     produce(0, 0, 100, 10);
-    // The first fetch is answered late, with what was asked before the seek.
+    // The response to the first fetch arrives after the seek.
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.FETCH && ((FetchRequest) request).getPartitions(0).getPosition() == 0
@@ -356,13 +351,11 @@ class ReaderTest {
         .hasMessageContaining("t-0 is not assigned");
   }
 
-  // ------------------------------------------------------------------------------ trouble
-
   @ParameterizedTest
   @EnumSource(
       value = ErrorCode.class,
       names = {"NOT_READY", "NOT_LEADER", "THROTTLED", "STORAGE_ERROR", "SERVER_ERROR"})
-  void troubleIsRetriedQuietly(ErrorCode code) {
+  void retriesTransientErrors(ErrorCode code) {
     produce(0, 0, 50, 10);
     int[] count = {0};
     cluster.script(
@@ -376,7 +369,7 @@ class ReaderTest {
   @EnumSource(
       value = ErrorCode.class,
       names = {"UNSUPPORTED_VERSION", "UNKNOWN_API", "UNAUTHENTICATED"})
-  void refusalsThatNeverPassAreThrown(ErrorCode code) {
+  void throwsPermanentErrors(ErrorCode code) {
     produce(0, 0, 1, 1);
     cluster.script(
         (broker, kind, request) -> kind == ApiKind.FETCH ? Fault.reject(code) : Fault.NONE);
@@ -413,7 +406,7 @@ class ReaderTest {
   }
 
   @Test
-  void silentLeaderIsGivenUpWhenAnotherLeads() {
+  void abandonsUnresponsiveLeaderAfterElection() {
     produce(0, 0, 10, 10);
     Reader<byte[], byte[]> reader =
         reader(ReaderConfig.builder().maxWait(Duration.ofMillis(200)).build());
@@ -488,7 +481,7 @@ class ReaderTest {
   }
 
   @Test
-  void aTopicMadeAgainIsReadFromItsStartWhenItIsAssignedAnew() {
+  void readsRecreatedTopicFromStartAfterReassignment() {
     produce(0, 0, 5, 5);
     produce(1, 100, 5, 5);
     Reader<byte[], byte[]> reader =
@@ -529,7 +522,7 @@ class ReaderTest {
                 before.addAll(reader.poll(Duration.ofMillis(200)));
               }
             });
-    // What had been fetched ahead is handed over first.
+    // Prefetched records are delivered before the error.
     long position = 10 + before.size();
     assertThat(lost.position()).isEqualTo(position);
     assertThat(lost.logStartOffset()).isEqualTo(60);
@@ -617,8 +610,6 @@ class ReaderTest {
     assertThat(values(records)).isEqualTo(numbers(100, 10));
     assertThat(failures).isPositive();
   }
-
-  // ------------------------------------------------------------------------------ wake-up, close
 
   @Test
   void wakeupEndsThePollThatWaitsOrTheNext() {

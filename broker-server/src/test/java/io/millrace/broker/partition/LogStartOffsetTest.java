@@ -23,9 +23,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Moves of the log start, by request and by the topic's limits. */
+/** Tests how deletion requests and retention advance the log start offset. */
 @Timeout(30)
-class LogStartMoverTest {
+class LogStartOffsetTest {
 
   @TempDir Path directory;
   private PartitionFixture fixture;
@@ -50,7 +50,7 @@ class LogStartMoverTest {
             .setPartition(fixture.id.partition())
             .setBefore(before)
             .build(),
-        response -> assertThat(result.complete(response)).as("answered once").isTrue());
+        response -> assertThat(result.complete(response)).as("completed once").isTrue());
     return result;
   }
 
@@ -82,10 +82,8 @@ class LogStartMoverTest {
     return (ReadCheck.Failed) fixture.partition.checkRead(position, 0);
   }
 
-  // ---------------------------------------------------------------------------------- by request
-
   @Test
-  void recordsAreGoneWhenTheAnswerComes() {
+  void recordsAreUnreadableOnceDeletionCompletes() {
     fixture.store(5);
     fixture.store(5);
     CompletableFuture<DeleteRecordsResult> deletion = delete(7);
@@ -104,7 +102,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void whatIsGoneAlreadyIsDoneAtOnce() {
+  void repeatedDeletionCompletesAtOnce() {
     fixture.store(10);
     delete(6);
     fixture.raft.commitAll();
@@ -118,7 +116,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void everythingThatIsCommittedCanGo() {
+  void deletesUpToHighWatermark() {
     fixture.store(10);
     delete(10);
     fixture.raft.commitAll();
@@ -130,7 +128,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void nothingAboveTheCommittedEnd() {
+  void rejectsOffsetAboveHighWatermark() {
     fixture.store(10);
     fixture.produce(Batches.plain(5, 20));
     CompletableFuture<DeleteRecordsResult> deletion = delete(11);
@@ -143,14 +141,14 @@ class LogStartMoverTest {
   }
 
   @Test
-  void onlyALeaderThatHasStarted() {
+  void requiresStartedLeader() {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     assertThat(code(delete(5))).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
   @Test
-  void aMoveWhoseLeaderIsDeposedIsUnknown() {
+  void stepDownMakesOutcomeUnknown() {
     fixture.store(10);
     CompletableFuture<DeleteRecordsResult> deletion = delete(5);
     fixture.raft.stepDown(2, 0);
@@ -159,7 +157,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aMoveInFlightIsAnsweredWhenTheReplicaStops() {
+  void stopCompletesDeletionInFlight() {
     fixture.store(10);
     CompletableFuture<DeleteRecordsResult> deletion = delete(5);
     fixture.partition.failed("test");
@@ -168,7 +166,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aRejectedMoveIsToldInsideTheCall() {
+  void reportsSynchronousRejection() {
     fixture.store(10);
     fixture.raft.mode = FakeRaft.Mode.REJECT_NOW;
     assertThat(code(delete(5))).isEqualTo(ErrorCode.NOT_READY);
@@ -179,7 +177,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void theStartIsInTheCheckpoint() {
+  void checkpointContainsLogStartOffset() {
     fixture.store(10);
     delete(4);
     fixture.raft.commitAll();
@@ -188,8 +186,6 @@ class LogStartMoverTest {
     assertThat(restored.logStartOffset()).isEqualTo(4);
     assertThat(restored.highWatermark()).isEqualTo(10);
   }
-
-  // ----------------------------------------------------------------------------------- by limits
 
   @Test
   void anIdleTopicIsEmptiedInLogTime() throws Exception {
@@ -214,7 +210,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aMoveThatFailedIsTriedAgain() {
+  void retriesFailedRetention() {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     RetentionPolicy retention = new RetentionPolicy(10_000, 0);
@@ -222,7 +218,7 @@ class LogStartMoverTest {
     fixture.raft.failInFlight(1, false);
     fixture.raft.commitAll();
     assertThat(fixture.partition.logStartOffset()).isZero();
-    // Log time has moved, and this log closes no segment because of its age.
+    // Log time has advanced, and this log does not roll segments by age.
     fixture.clock.millis += 11_000;
     fixture.partition.applyRetention(retention);
     fixture.raft.commitAll();
@@ -230,7 +226,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aFollowerDecidesNothing() {
+  void followerDoesNotApplyRetention() {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     fixture.clock.millis += 60_000;
@@ -248,7 +244,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aStepOfTheClockMakesNoRecordOld() {
+  void clockJumpDoesNotExpireRecords() {
     fixture.store(10);
     RetentionPolicy retention = new RetentionPolicy(100_000, 0);
     fixture.clock.step(Duration.ofDays(365).toMillis());
@@ -266,7 +262,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void aLeaderThatHasNotHeardTheOthersDeletesNothing() {
+  void leaderWithoutQuorumContactDeletesNothing() {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     fixture.raft.quorumContact = false;
@@ -275,7 +271,7 @@ class LogStartMoverTest {
   }
 
   @Test
-  void theOldestGoWhenThereIsTooMuch() {
+  void deletesOldestSegmentsAboveSizeLimit() {
     for (int i = 0; i < 40; i++) {
       fixture.store(1, 200_000);
     }
