@@ -132,7 +132,7 @@ public final class Broker implements AutoCloseable {
         });
     parts.directory.bootstrapVoters().forEach(parts.network::addPeer);
     config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(parts.network::addPeer);
-    parts.metadataMembership.start();
+    parts.metadataReplica.start();
     parts.announcer.start();
     parts.reconcilerThread.start();
     parts.membership.start();

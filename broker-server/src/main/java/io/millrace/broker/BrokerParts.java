@@ -1,6 +1,7 @@
 package io.millrace.broker;
+import java.util.Collection;
+import io.millrace.broker.peer.PeerClient;
 
-import io.millrace.broker.admin.GroupRecovery;
 import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.api.AdminApis;
@@ -62,7 +63,7 @@ import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.LocalRaftGroups;
-import io.millrace.broker.replica.MetadataMembership;
+import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
@@ -142,7 +143,7 @@ final class BrokerParts {
   final DiskSpace diskSpace;
   final StatusReport status;
   final RetentionManager retention;
-  final MetadataMembership metadataMembership;
+  final MetadataReplica metadataReplica;
   final ClusterController membership;
 
   /** Where others reach this broker; null until it listens. */
@@ -194,7 +195,7 @@ final class BrokerParts {
                 id,
                 identity.incarnation().toString(),
                 () -> advertised,
-                () -> metadataMembership().isJoining(),
+                () -> metadataReplica().isJoining(),
                 knownPeers::registrationIndex),
             addresses,
             knownPeers,
@@ -206,15 +207,14 @@ final class BrokerParts {
     peerRequests = new RaftTransport(network, timer);
     replicas =
         new ReplicaManager(
-            new RaftContext(
-                id,
+            new RaftContext(executors,
                 disk,
                 votes,
                 network,
                 peerRequests,
                 RaftSettings.from(config),
                 diskSpace,
-                directory.unsyncedBytesMayBeLost()));
+                directory.unsyncedBytesMayBeLost()), this::brokersOf);
 
     others =
         new ClusterPeers(
@@ -230,7 +230,7 @@ final class BrokerParts {
         new ClusterMetadata(
             identity, metadataGroup, leaders, others, links, scheduler, UUID::randomUUID);
 
-    replicas.setReplicaLocator(group -> others.holdersOf(group, partitions().idOf(group)));
+    
     announcer =
         new LeaderAnnouncer(
             id,
@@ -242,7 +242,7 @@ final class BrokerParts {
             scheduler);
     copies =
         Executors.newFixedThreadPool(COPY_THREADS, new DefaultThreadFactory("copies-" + id, true));
-    metadataMembership = new MetadataMembership(directory, disk, replicas, metadataGroup, copies);
+    metadataReplica = new MetadataReplica(directory, disk, replicas, metadataGroup, copies);
     registrar =
         new BrokerRegistrar(
             metadata,
@@ -250,8 +250,8 @@ final class BrokerParts {
             fatal,
             entry ->
                 MetadataCommands.registerBroker(
-                    entry, metadataMembership.isJoining(), directory.bootstrapVoters()),
-            metadataMembership::registered);
+                    entry, metadataReplica.isJoining(), directory.bootstrapVoters()),
+            metadataReplica::registered);
     PartitionEnvironment environment =
         new PartitionEnvironment(
             network.clock(),
@@ -262,8 +262,7 @@ final class BrokerParts {
             new PartitionCounters(),
             new FatalErrorHandler(fatal));
     partitions =
-        new LocalPartitions(
-            id,
+        new LocalPartitions(executors,
             identity.clusterId(),
             new ReplicaDirectories(
                 disk, directory.topics(), identity.clusterId(), identity.incarnation()),
@@ -274,9 +273,9 @@ final class BrokerParts {
             metadata);
     groups = new GroupRuntime(executors, metadataGroup);
 
-    transfers = new LeaderTransfers(id, partitions, replicas, others::canLead);
+    transfers = new LeaderTransfers(executors, partitions, replicas, others::canLead);
     LocalRaftGroups raftGroups =
-        new LocalRaftGroups(id, replicas, partitions, links, transfers::move, others::canLead);
+        new LocalRaftGroups(id, replicas, partitions, new PeerClient(network), transfers::move, others::canLead);
     membership =
         new ClusterController(
             executors,
@@ -287,8 +286,7 @@ final class BrokerParts {
                 id, metadata, raftGroups, registrar::isCaughtUp, scheduler::nowMillis),
             others::isReachable);
     retention =
-        new RetentionManager(
-            id,
+        new RetentionManager(executors,
             partitions,
             replicas,
             metadata,
@@ -336,16 +334,7 @@ final class BrokerParts {
             raftGroups::progress,
             () -> server().gauges());
     ReplicaSource replicaSource = new ReplicaSource(disk, replicas::source);
-    GroupRecovery recovery =
-        new GroupRecovery(
-            identity.clusterId(),
-            id,
-            metadataGroup,
-            metadata,
-            replicas,
-            raftGroups,
-            links,
-            replicaSource);
+    
     RequestLimits limits = RequestLimits.DEFAULT;
     Routes routes =
         new Routes()
@@ -392,15 +381,7 @@ final class BrokerParts {
         .register(routes);
     new ReplicaApis(replicaSource, replicas::has, copies).register(routes);
     ReplicaAdmin replicaAdmin =
-        new ReplicaAdmin(
-            id,
-            metadataGroup,
-            replicas,
-            links,
-            transfers::move,
-            replicaSource,
-            recovery,
-            operators);
+        new ReplicaAdmin(identity, metadataGroup, metadata, replicas, raftGroups, replicaSource);
     new AdminApis(
             identity,
             Broker.VERSION,
@@ -408,9 +389,9 @@ final class BrokerParts {
             status,
             faults,
             replicaAdmin,
-            replicas.refills(),
+            
             readers,
-            copies)
+            operators)
         .register(routes);
     server =
         new NettyServer(
@@ -422,9 +403,9 @@ final class BrokerParts {
             credentials.tls());
   }
 
-  private static HardStateStore openVotes(Disk disk, DataDirectory directory) throws IOException {
+  private HardStateStore openVotes(Disk disk, DataDirectory directory) throws IOException {
     try {
-      return HardStateStore.open(disk, directory.raft(), directory.identity().id());
+      return HardStateStore.open(disk, directory.raft(), executors);
     } catch (HardStateLostException lost) {
       throw directory.reformatRequired(lost.getMessage());
     }
@@ -432,7 +413,7 @@ final class BrokerParts {
 
   /** Whose replica was given up gets no entries any more, so others have to say it. */
   private void metadataIdxSaid(int idx) {
-    if (metadataMembership.isReplacedBy(idx)) {
+    if (metadataReplica.isReplacedBy(idx)) {
       registrar.registerAgain();
     }
   }
@@ -443,12 +424,10 @@ final class BrokerParts {
     return transfers;
   }
 
-  private LocalPartitions partitions() {
-    return partitions;
-  }
+private Collection<Integer> brokersOf(String group) { return others.holdersOf(group, partitions.idOf(group)); }
 
-  private MetadataMembership metadataMembership() {
-    return metadataMembership;
+  private MetadataReplica metadataReplica() {
+    return metadataReplica;
   }
 
   private void authorizePeer(KnownPeers knownPeers, PeerHelloRequest hello) {

@@ -1,4 +1,5 @@
 package io.millrace.embedded;
+import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -274,7 +275,7 @@ class ReplicaSafetyIT {
     Path lost = partitionDirectory(broker);
     try (HardStateStore votes =
         HardStateStore.open(
-            new LocalDisk(), cluster.dataDirectory(broker).resolve("raft"), broker)) {
+            new LocalDisk(), cluster.dataDirectory(broker).resolve("raft"), TestExecutors.of(broker))) {
       String group = "t-" + lost.getFileName();
       assertThat(votes.contains(group)).isTrue();
       votes.remove(group);

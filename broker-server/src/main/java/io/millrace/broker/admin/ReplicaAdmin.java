@@ -1,255 +1,301 @@
 package io.millrace.broker.admin;
-
-import io.millrace.broker.cluster.controller.ClusterRpc;
-import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
-import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.replica.ReplicaManager;
-import io.millrace.broker.replica.repair.ReplicaSource;
+import java.util.ArrayList;
+import java.time.temporal.ChronoUnit;
 import io.millrace.common.ErrorCode;
+import io.millrace.broker.raft.GroupMembers;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.List;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.replica.LocalRaftGroups;
+import java.util.Locale;
+import java.util.Map;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.MetadataService;
 import io.millrace.common.MillraceException;
+import java.util.OptionalLong;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.protocol.message.PartitionSalvageRequest;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.broker.replica.repair.RepairJob;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.message.ReplicaStateResponse;
-import java.io.IOException;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import java.util.TreeSet;
 
 /**
- * What an operator does to replicas of this broker by hand.
+ * Executes the operator commands that discard data: {@code replica rebuild}, {@code partition salvage} and {@code partition recover}. Each throws a {@link MillraceException} if a safety check rejects it.
  *
- * <p>Threads: any; the work, which waits for other brokers, runs on the executor.
+ * <p>Threading: thread-safe. Commands block while they wait for other brokers.
  */
 public final class ReplicaAdmin {
 
-  private static final long NO_LEADER = -1;
-  private static final long ASK_MILLIS = 3000;
-  private static final long HAND_OVER_MILLIS = 10_000;
-  private static final long IN_SYNC_MILLIS = 10_000;
+  private static final long CATCH_UP_TIMEOUT_MILLIS = 10_000;
+  private static final long TRANSFER_TIMEOUT_MILLIS = 10_000;
+  private static final long COMMAND_TIMEOUT_MILLIS = 20_000;
+  private static final long ELECTION_TIMEOUT_MILLIS = 30_000;
   private static final long POLL_MILLIS = 100;
 
+  private final String clusterId;
   private final int brokerId;
-  private final MetadataGroup metadata;
+  private final MetadataGroup metadataGroup;
+  private final MetadataService metadata;
   private final ReplicaManager replicas;
-  private final ClusterRpc links;
-  private final LeaderMover mover;
+  private final LocalRaftGroups groups;
   private final ReplicaSource source;
-  private final GroupRecovery recovery;
-  private final Executor executor;
 
-  public ReplicaAdmin(
-      int brokerId,
-      MetadataGroup metadata,
-      ReplicaManager replicas,
-      ClusterRpc links,
-      LeaderMover mover,
-      ReplicaSource source,
-      GroupRecovery recovery,
-      Executor executor) {
-    this.brokerId = brokerId;
+  public ReplicaAdmin(LocalBroker identity, MetadataGroup metadataGroup, MetadataService metadata, ReplicaManager replicas, LocalRaftGroups groups, ReplicaSource source) {
+    this.clusterId = identity.clusterId();
+    this.brokerId = identity.id();
+    this.metadataGroup = metadataGroup;
     this.metadata = metadata;
     this.replicas = replicas;
-    this.links = links;
-    this.mover = mover;
+    this.groups = groups;
     this.source = source;
-    this.recovery = recovery;
-    this.executor = executor;
   }
 
-  /** The group that a request names. */
-  static RaftGroupId keyOf(MetadataGroup metadata, String topicName, int partition) {
+  /** Quarantines the local replica and starts a resync, if the other replicas form a majority. */
+  public RebuildReplicaResponse rebuild(RebuildReplicaRequest request) throws IOException {
+    RaftGroupId id = resolve(request.getTopic(), request.getPartition());
+    PartitionEntry assignment = metadata.state().group(id);
+    if (assignment == null || assignment.onBroker(brokerId) == null || !replicas.has(id.groupName())) {
+      throw rejected("broker %d has no replica of %s", brokerId, nameOf(id));
+    }
+    transferIfLeader(id, awaitInSyncMajority(id, assignment));
+    awaitInSyncMajority(id, assignment); // A replica may have failed during the transfer.
+    replicas.rebuild(id.groupName());
+    return RebuildReplicaResponse.getDefaultInstance();
+  }
+
+  /**
+   * Waits until a majority of voters, excluding this broker, has all committed entries.
+   *
+   * @return one of those brokers; the preferred leader if possible
+   */
+  private int awaitInSyncMajority(RaftGroupId id, PartitionEntry assignment) {
+    List<Integer> voters = assignment.voters().stream().map(ReplicaEntry::broker).toList();
+    long startNanos = System.nanoTime();
+    while (true) {
+      OptionalLong required = requiredIndex(id, assignment);
+      Map<Integer, ReplicaStateResponse> states = queryPeers(id, assignment);
+      List<Integer> inSync = new ArrayList<>();
+      List<String> problems = new ArrayList<>();
+      for (int voter : voters) {
+        if (voter == brokerId) {
+          continue;
+        }
+        ReplicaStateResponse state = states.get(voter);
+        if (state == null) {
+          problems.add("broker " + voter + " is unreachable");
+        } else if (!state.getVotes() || !state.getWhole()) {
+          problems.add("broker " + voter + " is being repaired");
+        } else if (required.isEmpty()) {
+          problems.add("broker " + voter + " has no leader");
+        } else if (state.getLastIndex() < required.getAsLong()) {
+          problems.add("broker " + voter + " lags at index " + state.getLastIndex());
+        } else {
+          inSync.add(voter);
+        }
+      }
+      if (inSync.size() > voters.size() / 2) {
+        return inSync.get(0);
+      }
+      if (problems.isEmpty() || !pause(startNanos, CATCH_UP_TIMEOUT_MILLIS)) {
+        throw rejected("without broker %d, only %d of %d replicas are in sync, but a majority is needed: %s", brokerId, inSync.size(), voters.size(), problems.isEmpty() ? "there are no others" : String.join(", ", problems));
+      }
+    }
+  }
+
+  /** Returns the local applied index or, if the replica is stopped, the leader's last index. */
+  private OptionalLong requiredIndex(RaftGroupId id, PartitionEntry assignment) {
+    Replica local = replicas.running(id.groupName());
+    if (local != null) {
+      return OptionalLong.of(local.appliedIndex());
+    }
+    return queryPeers(id, assignment).values().stream().filter(ReplicaStateResponse::getLeads).mapToLong(ReplicaStateResponse::getLastIndex).max();
+  }
+
+  private void transferIfLeader(RaftGroupId id, int successor) {
+    Replica replica = replicas.running(id.groupName());
+    if (replica == null || !replica.isLeader()) {
+      return;
+    }
+    groups.moveLeader(id, successor).join();
+    long startNanos = System.nanoTime();
+    while (replica.isLeader() || replica.leader() == 0) {
+      if (!pause(startNanos, TRANSFER_TIMEOUT_MILLIS)) {
+        throw rejected("could not transfer leadership of %s to broker %d", nameOf(id), successor);
+      }
+    }
+  }
+
+  /** Reports which records a waiting repair could keep, and optionally accepts losing the rest. */
+  public PartitionSalvageResponse salvage(PartitionSalvageRequest request) throws IOException {
+    RepairJob repair = replicas.repair(request.getGroup());
+    PartitionSalvageResponse plan;
+    try {
+      plan = repair == null ? null : repair.salvagePlan();
+    } catch (InterruptedException e) {
+      throw interrupted();
+    }
+    if (plan == null) {
+      return PartitionSalvageResponse.getDefaultInstance();
+    }
+    if (request.getExecute()) {
+      repair.permitLoss(request.getAcceptLossFrom());
+    }
+    return plan;
+  }
+
+  /**
+   * Recovers a Raft group that has permanently lost a majority of its voters. The replica with the most up-to-date log becomes the only member. All others are replaced, even live ones, so that returning replicas cannot form a second quorum.
+   *
+   * <p>This can lose acknowledged records. The request must therefore name the cluster and every unreachable broker. Without a cluster id, it is a dry run.
+   */
+  public RecoverGroupResponse recover(RecoverGroupRequest request) throws IOException {
+    RaftGroupId id = resolve(request.getTopic(), request.getPartition());
+    if (request.getSeen()) {
+      submit(MetadataCommands.clearLoss(id));
+      return RecoverGroupResponse.getDefaultInstance();
+    }
+    PartitionEntry assignment = metadata.state().group(id);
+    if (assignment == null) {
+      throw rejected("broker %d does not know the members of the metadata group", brokerId);
+    }
+    Map<Integer, ReplicaStateResponse> states = queryPeers(id, assignment);
+    ReplicaStateResponse local = source.state(id.groupName());
+    if (local != null) {
+      states.put(brokerId, local);
+    }
+    SurvivingReplicas survivors = new SurvivingReplicas(nameOf(id), assignment, states);
+    // An interrupted recovery can leave a sole leader whose assignment was never updated.
+    boolean resuming = id.isMetadata() && leadsMetadataAlone() && assignment.voters().size() > 1;
+    if (!resuming) {
+      survivors.requireQuorumLost();
+    }
+    ReplicaStateResponse survivor = survivors.chooseSurvivor();
+    RaftMember member = SurvivingReplicas.memberOf(survivor);
+    Instant now = Instant.now().truncatedTo(ChronoUnit.SECONDS);
+    String notice = now + ": " + survivors.lossNotice(survivor, !id.isMetadata());
+
+    if (!request.getClusterId().isEmpty()) {
+      if (!request.getClusterId().equals(clusterId)) {
+        throw rejected("this is cluster %s, not %s", clusterId, request.getClusterId());
+      }
+      survivors.requireDeclaredLost(request.getLostList());
+      MetadataCommand command = MetadataCommands.lossAccepted(id, member, survivor.getTerm(), assignment.lastIdx(), notice);
+      if (id.isMetadata()) {
+        recoverMetadata(member.broker(), command);
+      } else {
+        submit(command);
+      }
+    }
+    return RecoverGroupResponse.newBuilder().addAllHeld(assignment.replicas().stream().map(survivors::describe).toList()).setChosen(member.broker()).setText(notice).build();
+  }
+
+  /** Forces local leadership first, because the metadata group must commit its own recovery. */
+  private void recoverMetadata(int survivor, MetadataCommand command) {
+    if (survivor != brokerId) {
+      throw rejected("broker %d has the newest metadata; use --broker %d", survivor, survivor);
+    }
+    groups.freezeMetadataMembers(true);
+    try {
+      long startNanos = System.nanoTime();
+      while (!(leadsMetadataAlone() && metadataGroup.isReady())) {
+        Replica replica = replicas.running(MetadataGroup.NAME);
+        if (replica == null) {
+          replicas.forceStart(MetadataGroup.NAME);
+        } else {
+          replica.becomeOnlyMember();
+        }
+        if (!pause(startNanos, ELECTION_TIMEOUT_MILLIS)) {
+          throw rejected("broker %d did not become the metadata leader; see its log", brokerId);
+        }
+      }
+      // Skip producer ids that lost entries may have allocated. If one were reused, the new
+      // producer's first batch would be dropped as a duplicate.
+      submit(MetadataCommands.allocateProducerIds(brokerId, Integer.MAX_VALUE));
+      submit(command);
+    } finally {
+      groups.freezeMetadataMembers(false);
+    }
+  }
+
+  private boolean leadsMetadataAlone() {
+    Replica replica = replicas.running(MetadataGroup.NAME);
+    GroupMembers members = replica == null ? null : replica.groupMembers();
+    return members != null && members.voters().size() == 1;
+  }
+
+  private void submit(MetadataCommand command) {
+    MetadataResult result = metadata.submit(command, COMMAND_TIMEOUT_MILLIS).join();
+    if (!MetadataResults.isDone(result)) {
+      throw new MillraceException(MetadataResults.code(result), result.getErrorText());
+    }
+  }
+
+  /** Returns the state of each reachable replica on another broker, ordered by broker id. */
+  private Map<Integer, ReplicaStateResponse> queryPeers(RaftGroupId id, PartitionEntry assignment) {
+    Set<Integer> brokers = new TreeSet<>();
+    assignment.replicas().forEach(replica -> brokers.add(replica.broker()));
+    brokers.remove(brokerId);
+    return groups.queryReplicas(id, brokers).join();
+  }
+
+  /** Resolves a partition, or the metadata group if the topic name is empty. */
+  private RaftGroupId resolve(String topicName, int partition) {
     if (topicName.isEmpty()) {
       return RaftGroupId.METADATA;
     }
     TopicEntry topic = metadata.state().topic(topicName);
     if (topic == null) {
-      throw new MillraceException(
-          ErrorCode.UNKNOWN_TOPIC, "there is no topic " + topicName + "; see `topic list`");
+      throw new MillraceException(ErrorCode.UNKNOWN_TOPIC, "topic " + topicName + " does not exist; see `topic list`");
     }
     if (topic.partition(partition) == null) {
-      throw new MillraceException(
-          ErrorCode.UNKNOWN_PARTITION,
-          "topic "
-              + topicName
-              + " has partitions 0 to "
-              + (topic.partitions().size() - 1)
-              + ", not "
-              + partition);
+      int last = topic.partitions().size() - 1;
+      throw new MillraceException(ErrorCode.UNKNOWN_PARTITION, "topic " + topicName + " has partitions 0 to " + last + ", not " + partition);
     }
     return new RaftGroupId(topic.id(), partition);
   }
 
-  static MillraceException refused(String text) {
-    return new MillraceException(ErrorCode.REJECTED, text);
+  private String nameOf(RaftGroupId id) {
+    return metadata.state().nameOf(id);
   }
 
-  public CompletableFuture<RecoverGroupResponse> recover(RecoverGroupRequest request) {
-    return CompletableFuture.supplyAsync(() -> recovery.recover(request), executor);
-  }
-
-  public CompletableFuture<RebuildReplicaResponse> rebuild(RebuildReplicaRequest request) {
-    return CompletableFuture.supplyAsync(
-        () -> {
-          rebuild(keyOf(metadata, request.getTopic(), request.getPartition()));
-          return RebuildReplicaResponse.getDefaultInstance();
-        },
-        executor);
-  }
-
-  private void rebuild(RaftGroupId key) {
-    String group = key.groupName();
-    PartitionEntry target = metadata.state().group(key);
-    if (target == null || target.onBroker(brokerId) == null || !replicas.has(group)) {
-      throw refused("broker " + brokerId + " has no replica of " + group);
+  /** Sleeps for one poll interval, or returns false if the timeout has elapsed. */
+  private static boolean pause(long startNanos, long timeoutMillis) {
+    if (System.nanoTime() - startNanos > TimeUnit.MILLISECONDS.toNanos(timeoutMillis)) {
+      return false;
     }
-    int others = requireOthersHaveAll(key, target);
-    handOver(key, others);
-    // Again: the new leader may have lost one meanwhile.
-    requireOthersHaveAll(key, target);
-    replicas.rebuild(group).join();
-  }
-
-  /**
-   * Without this replica a majority of the group must still have everything that can have been
-   * acknowledged: all that this one has applied, or a leader has if this one does not run.
-   *
-   * @return one of them, the preferred leader if it is among them
-   */
-  private int requireOthersHaveAll(RaftGroupId key, PartitionEntry target) {
-    List<ReplicaEntry> voters = target.voters();
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(IN_SYNC_MILLIS);
-    while (true) {
-      Replica own = replicas.running(key.groupName());
-      long needed = own == null ? leadersEnd(key, target) : own.appliedIndex();
-      List<Integer> sound = new ArrayList<>();
-      Map<Integer, String> faults = new TreeMap<>();
-      Map<Integer, ReplicaStateResponse> answers = ask(links, key, target, brokerId);
-      for (ReplicaEntry voter : voters) {
-        if (voter.broker() == brokerId) {
-          continue;
-        }
-        ReplicaStateResponse answer = answers.get(voter.broker());
-        if (answer == null) {
-          faults.put(voter.broker(), "does not answer");
-        } else if (!answer.getVotes() || !answer.getIntact()) {
-          faults.put(voter.broker(), "does not vote, since its own log is not whole");
-        } else if (needed == NO_LEADER) {
-          faults.put(voter.broker(), "has no leader that says what there is");
-        } else if (answer.getLastIndex() < needed) {
-          faults.put(
-              voter.broker(), "has entries up to " + answer.getLastIndex() + " of " + needed);
-        } else {
-          sound.add(voter.broker());
-        }
-      }
-      if (sound.size() > voters.size() / 2) {
-        return sound.get(0);
-      }
-      if (faults.isEmpty() || System.nanoTime() - deadline > 0) {
-        throw refused(
-            "without the replica on broker "
-                + brokerId
-                + " only "
-                + sound.size()
-                + " of "
-                + voters.size()
-                + " replicas would have everything that was acknowledged, a majority is needed: "
-                + (faults.isEmpty() ? "there are no others" : "broker " + faults));
-      }
-      pause();
-    }
-  }
-
-  /** The last entry that a leader on another broker has, {@link #NO_LEADER} if there is none. */
-  private long leadersEnd(RaftGroupId key, PartitionEntry target) {
-    return ask(links, key, target, brokerId).values().stream()
-        .filter(ReplicaStateResponse::getLeads)
-        .mapToLong(ReplicaStateResponse::getLastIndex)
-        .max()
-        .orElse(NO_LEADER);
-  }
-
-  private void handOver(RaftGroupId key, int to) {
-    Replica replica = replicas.running(key.groupName());
-    if (replica == null || !replica.isLeader()) {
-      return;
-    }
-    if (key.isMetadata()) {
-      replica.transferLeadership(to);
-    } else {
-      mover
-          .move(
-              new LeaderBalancePlanner.Move(
-                  new RaftGroupId(key.topicId(), key.partition()), brokerId, to))
-          .join();
-    }
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(HAND_OVER_MILLIS);
-    while (replica.isLeader() || replica.leader() == 0) {
-      if (System.nanoTime() - deadline > 0) {
-        throw refused(
-            "broker " + brokerId + " leads " + key + " and could not hand over to broker " + to);
-      }
-      pause();
-    }
-  }
-
-  private static void pause() {
     try {
-      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+      Thread.sleep(POLL_MILLIS);
+      return true;
     } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new MillraceException(ErrorCode.SHUTTING_DOWN, "this broker stops");
+      throw interrupted();
     }
   }
 
-  /** What the other brokers say that have a replica, by broker; those that do not answer miss. */
-  static Map<Integer, ReplicaStateResponse> ask(
-      ClusterRpc links, RaftGroupId key, PartitionEntry target, int self) {
-    TreeSet<Integer> brokers = new TreeSet<>();
-    target.replicas().forEach(r -> brokers.add(r.broker()));
-    brokers.remove(self);
-    Map<Integer, CompletableFuture<ReplicaStateResponse>> asked = new TreeMap<>();
-    brokers.forEach(b -> asked.put(b, links.replicaState(b, key.groupName())));
-    Map<Integer, ReplicaStateResponse> answers = new TreeMap<>();
-    asked.forEach(
-        (broker, future) ->
-            future
-                .completeOnTimeout(null, ASK_MILLIS, TimeUnit.MILLISECONDS)
-                .handle((answer, failure) -> failure == null ? answer : null)
-                .thenAccept(
-                    answer -> {
-                      if (answer != null
-                          && !answer.getContext().hasError()
-                          && answer.getPresent()) {
-                        synchronized (answers) {
-                          answers.put(broker, answer);
-                        }
-                      }
-                    })
-                .join());
-    return answers;
+  private static MillraceException interrupted() {
+    Thread.currentThread().interrupt();
+    return new MillraceException(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
   }
 
-  /** What this broker has itself, null if its log is not open. */
-  static ReplicaStateResponse own(ReplicaSource source, RaftGroupId key) {
-    try {
-      return source.state(key.groupName());
-    } catch (IOException e) {
-      throw new MillraceException(
-          ErrorCode.STORAGE_ERROR, "the replica cannot be read: " + e.getMessage());
-    }
+  static MillraceException rejected(String format, Object... args) {
+    return new MillraceException(ErrorCode.REJECTED, String.format(Locale.ROOT, format, args));
   }
 }

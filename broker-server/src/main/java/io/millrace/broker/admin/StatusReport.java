@@ -113,15 +113,7 @@ public final class StatusReport {
     if (topic != null) {
       status.setTopic(topic);
     }
-    if (view.refill() != null) {
-      status.setResync(
-          ResyncStatus.newBuilder()
-              .setStep(view.refill().step())
-              .setFromBroker(view.refill().fromBroker())
-              .setNextIndex(view.refill().nextIndex())
-              .setTargetIndex(view.refill().targetIndex())
-              .setCopiedBytes(view.refill().copiedBytes()));
-    }
+    if (view.repair() != null) { status.setResync(view.repair().status()); }
     Replica running = view.running();
     if (running != null) {
       PartitionLog log = running.log();
@@ -175,9 +167,9 @@ public final class StatusReport {
 
   private static String recovery(PartitionLog log, ReplicaManager.View view) {
     String report = log.recovery().summary();
-    return view.refilledBecause().isEmpty()
+    return view.lastRepairReason().isEmpty()
         ? report
-        : report + "; repaired after: " + view.refilledBecause();
+        : report + "; repaired after: " + view.lastRepairReason();
   }
 
   private static ReplicaHealth health(StoredHealth health) {
@@ -223,8 +215,8 @@ public final class StatusReport {
     gauges.add(
         gauge("groups.bytes", environment.groupBudget().used(), environment.groupBudget().limit()));
     gauges.add(gauge("fetch.waiting", fetches.waiting(), fetches.maxWaiting()));
-    gauges.add(gauge("scrub.bytes", replicas.scrubbedBytes(), 0));
-    gauges.add(gauge("scrub.damaged.segments", replicas.scrubbedCorruptSegments(), 0));
+    gauges.add(gauge("scrub.bytes", replicas.scrubber().checkedBytes(), 0));
+    gauges.add(gauge("scrub.damaged.segments", replicas.scrubber().corruptSegments(), 0));
     gauges.add(gauge("clock.off.millis", environment.clock().skewMillis(), 0));
     gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
     Runtime jvm = Runtime.getRuntime();
@@ -259,7 +251,7 @@ public final class StatusReport {
         .setFreeBytes(diskSpace.freeBytes())
         .setLowBytes(diskSpace.limits().lowBytes())
         .setCriticalBytes(diskSpace.limits().criticalBytes())
-        .setHangs(!replicas.withHungDisk().isEmpty())
+        .setHangs(replicas.isDiskHung())
         .build();
   }
 

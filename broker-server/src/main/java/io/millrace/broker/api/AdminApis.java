@@ -4,8 +4,6 @@ import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
-import io.millrace.broker.replica.repair.Refills;
-import io.millrace.broker.replica.repair.SalvagePlan;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -23,7 +21,7 @@ import java.util.concurrent.TimeUnit;
  *
  * @param startNanos {@link System#nanoTime} at broker startup
  * @param readers collects the status, which takes Raft node locks
- * @param repairExecutor runs salvage requests, which can wait for a repair
+ * @param commandExecutor runs operator commands, which can wait for other brokers
  */
 public record AdminApis(
     LocalBroker self,
@@ -32,9 +30,9 @@ public record AdminApis(
     StatusReport status,
     NetworkFaults faults,
     ReplicaAdmin replicaAdmin,
-    Refills refills,
+    
     Executor readers,
-    Executor repairExecutor) {
+    Executor commandExecutor) {
 
   public void register(Routes routes) {
     routes.add(ApiKind.BROKER_STATUS, this::brokerStatus);
@@ -66,43 +64,19 @@ public record AdminApis(
   }
 
   private void rebuildReplica(RequestContext request, Responder responder) {
-    responder.respondWhenDone(replicaAdmin.rebuild(request.header(RebuildReplicaRequest.parser())));
+    RebuildReplicaRequest header = request.header(RebuildReplicaRequest.parser());
+responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.rebuild(header)));
   }
 
   private void recoverGroup(RequestContext request, Responder responder) {
-    responder.respondWhenDone(replicaAdmin.recover(request.header(RecoverGroupRequest.parser())));
+    RecoverGroupRequest header = request.header(RecoverGroupRequest.parser());
+responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.recover(header)));
   }
 
   private void salvage(RequestContext request, Responder responder) {
     PartitionSalvageRequest header = request.header(PartitionSalvageRequest.parser());
-    responder.execute(repairExecutor, () -> responder.respond(runSalvage(header)));
+    responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.salvage(header)));
   }
 
-  private PartitionSalvageResponse runSalvage(PartitionSalvageRequest header) throws IOException {
-    SalvagePlan plan = refills.salvagePlan(header.getGroup());
-    if (plan == null) {
-      return PartitionSalvageResponse.getDefaultInstance();
-    }
-    if (header.getExecute()) {
-      refills.permitLoss(header.getGroup(), header.getAcceptLossFrom());
-    }
-    PartitionSalvageResponse.Builder response =
-        PartitionSalvageResponse.newBuilder()
-            .setWaiting(true)
-            .setStep(plan.step())
-            .setKeptNextIndex(plan.keptNextIndex())
-            .setKeptNextOffset(plan.keptNextOffset())
-            .setKeptFromOffset(plan.keptFromOffset())
-            .setKnownNextIndex(plan.knownNextIndex())
-            .setKnownNextOffset(plan.knownNextOffset());
-    for (var range : plan.damaged()) {
-      response.addCorrupt(
-          EntryRange.newBuilder()
-              .setFirstIndex(range.firstIndex())
-              .setNextIndex(range.nextIndex())
-              .setFirstOffset(range.firstOffset())
-              .setNextOffset(range.nextOffset()));
-    }
-    return response.build();
-  }
+
 }

@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
  * over time.
  *
  * <p>Threading: methods may be called from any thread and do not block. Work that takes node locks
- * runs on the scheduler, which this class owns.
+ * runs on the scheduler, which this class owns. The scheduler must discard tasks after shutdown.
  */
 public final class FastElections implements AutoCloseable {
 
@@ -95,12 +95,12 @@ public final class FastElections implements AutoCloseable {
 
   /** Starts fast elections in the groups that the failed broker led, and in leaderless groups. */
   public void brokerDown(int brokerId) {
-    run(() -> expedite(brokerId, FIRST_TIMEOUT_MILLIS));
+    scheduler.execute(() -> expedite(brokerId, FIRST_TIMEOUT_MILLIS));
   }
 
   /** Starts fast elections in leaderless groups, which may have a quorum again. */
   public void brokerUp(int brokerId) {
-    run(
+    scheduler.execute(
         () -> {
           settle(brokerId);
           expedite(NO_BROKER, START_TIMEOUT_MILLIS);
@@ -109,7 +109,7 @@ public final class FastElections implements AutoCloseable {
 
   /** Lets a newly started voter campaign early if no leader contacts it. */
   public void started(Replica replica) {
-    run(
+    scheduler.execute(
         () ->
             expedite(
                 replica.members().isVoter() ? List.of(replica) : List.of(),
@@ -117,13 +117,7 @@ public final class FastElections implements AutoCloseable {
                 START_TIMEOUT_MILLIS));
   }
 
-  private void run(Runnable task) {
-    try {
-      scheduler.execute(task);
-    } catch (RejectedExecutionException e) {
-      LOG.debug("Skipping fast election during shutdown", e);
-    }
-  }
+
 
   private void expedite(int deadBroker, int firstTimeoutMillis) {
     List<Replica> affected = new ArrayList<>();

@@ -1,4 +1,5 @@
 package io.millrace.broker.raft;
+import io.millrace.broker.common.BrokerExecutors;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
@@ -13,7 +14,7 @@ import io.millrace.broker.raft.transport.RaftTransport;
  *     writes may be lost
  */
 public record RaftContext(
-    int brokerId,
+    BrokerExecutors executors,
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,

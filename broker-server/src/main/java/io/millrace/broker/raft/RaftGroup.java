@@ -11,7 +11,8 @@ import java.util.List;
  */
 public interface RaftGroup {
 
-  String name();
+  /** Returns the name used in logs and errors, such as {@code orders-2}. */
+String name();
 
   /**
    * Returns whether this replica is the elected leader. Its state machine is up to date only after

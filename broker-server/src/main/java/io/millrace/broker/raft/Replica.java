@@ -1,4 +1,6 @@
 package io.millrace.broker.raft;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.util.Objects;
 
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
@@ -49,13 +51,12 @@ public final class Replica implements RaftGroup {
   /** A disk operation that takes longer than this counts as hung. */
   private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  /** Why a replica must stop. */
-  public record Failure(String reason, Exception cause) {}
+
 
   private final RaftContext context;
   private final ReplicaSpec spec;
   private final PartitionLog log;
-  private final Consumer<Failure> onFailure;
+  private final Consumer<String> onFailure;
   private final AtomicBoolean failed = new AtomicBoolean();
   private final ConfigurationHistory configurations = new ConfigurationHistory();
   private final HardStateMetaStorage metaStorage;
@@ -74,7 +75,7 @@ public final class Replica implements RaftGroup {
       ReplicaSpec spec,
       PartitionLog log,
       StateMachineFactory factory,
-      Consumer<Failure> onFailure) {
+      Consumer<String> onFailure) {
     this.context = context;
     this.spec = spec;
     this.log = log;
@@ -87,66 +88,44 @@ public final class Replica implements RaftGroup {
         new ReplicaMembers(spec, node, metaStorage::getTerm, configurations, context.network());
   }
 
-  /**
-   * Recovers the log, restores the checkpoint and joins the group.
-   *
-   * @param failedAbove the last life's log failed in this process: nothing above this mark of its
-   *     may be kept; null = it did not. The log keeps a note of its own for the next process, but
-   *     on a failing disk that note can be missing
-   * @param tailMayBeLost the machine went down, and what the last life of this replica wrote and
-   *     did not sync may be gone
-   * @throws ReplicaNotStartedException with the reason; a damaged replica is marked NO_VOTE durably
-   *     before this throws
-   */
-  public static Replica start(
-      RaftContext context,
-      ReplicaSpec spec,
-      StateMachineFactory factory,
-      RecoveryPoint failedAbove,
-      boolean tailMayBeLost,
-      Consumer<Failure> onFailure)
-      throws ReplicaNotStartedException {
-    ReplicaFiles files =
-        ReplicaFiles.open(
-            context,
-            spec,
-            new ReplicaLogListener(context.hardState(), spec.groupId(), factory),
-            failedAbove,
-            tailMayBeLost);
-    boolean started = false;
-    try {
-      Replica replica = new Replica(context, spec, files.log(), factory, onFailure);
-      replica.startNode(files.checkpoints(), files.checkpoint());
-      started = true;
-      return replica;
-    } finally {
-      if (!started) {
-        ReplicaFiles.closeQuietly(files.log());
-      }
-    }
-  }
+/**
+ * Restores the state machine and joins the Raft group. Takes ownership of the log, and closes it if the start fails.
+ *
+ * @param onFailure called at most once, on any thread, with the reason the replica must stop
+ * @throws CorruptLogException if the entries after the checkpoint are unreadable
+ */
+public static Replica start(RaftContext context, ReplicaSpec spec, ReplicaFiles files, StateMachineFactory factory, Consumer<String> onFailure) throws IOException {
+Replica replica = new Replica(context, spec, files.log(), factory, onFailure);
+try {
+replica.startNode(files.checkpoints(), files.checkpoint());
+return replica;
+} catch (IOException | RuntimeException e) {
+replica.closeLog();
+throw e;
+}
+}
 
   private void startNode(CheckpointStore checkpoints, Checkpoint checkpoint)
-      throws ReplicaNotStartedException {
+      throws IOException {
     JRaftRuntime.ensureStarted();
     JRaftRuntime.registerEndpoint(spec.self().getEndpoint());
     stateMachine = factory.create(this, log);
     Checkpointer checkpointer =
         new Checkpointer(
-            spec.name(),
+            spec.displayName(),
             log,
             checkpoints,
             configurations,
             context.settings(),
             checkpoint == null ? 0 : checkpoint.getIndex(),
             context.diskSpace(),
-            () -> bridge.image(),
+            stateMachine::checkpoint,
             System::currentTimeMillis,
             this::storageFailed);
-    bridge = new StateMachineBridge(this, stateMachine, checkpointer);
+    
     SegmentLogStorage storage =
         new SegmentLogStorage(
-            spec.name(),
+            spec.displayName(),
             log,
             checkpoint,
             configurations,
@@ -155,28 +134,16 @@ public final class Replica implements RaftGroup {
     CheckpointSnapshotStorage snapshots = new CheckpointSnapshotStorage(checkpoint);
     truncator =
         new PrefixTruncator(
-            spec.name(), log, storage, snapshots, checkpoints, checkpointer, configurations);
-    bridge.releaseWith(truncator);
-    try {
-      storage.load();
-      if (checkpoint != null) {
-        bridge.restore(checkpoint);
-      }
-    } catch (IOException | RuntimeException e) {
-      factory.ended(stateMachine);
-      throw e instanceof CorruptLogException
-          ? new ReplicaFiles.Opening(context.disk(), context.hardState(), spec, context.rebooted())
-              .damaged((CorruptLogException) e)
-          : new ReplicaNotStartedException("cannot be restored: " + e.getMessage(), true, e);
-    }
-    if (!node.init(options(storage, snapshots))) {
-      // Do not join: that would hang for a node that failed to initialize.
-      node.shutdown();
-      factory.ended(stateMachine);
-      throw new ReplicaNotStartedException(
-          "JRaft refused to start; MILLRACE_RAFT_LOG_LEVEL=INFO shows its log lines", true, null);
-    }
-    AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverged);
+            spec.displayName(), log, storage, snapshots, checkpoints, checkpointer, configurations);
+    bridge = new StateMachineBridge(this, stateMachine, factory, checkpointer, truncator);
+storage.load();
+if (checkpoint != null) { bridge.restore(checkpoint); }
+if (!node.init(options(storage, snapshots))) {
+// Do not join: that would hang for a node that failed to initialize.
+node.shutdown();
+throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
+}
+AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverged);
     context
         .requests()
         .add(
@@ -184,7 +151,7 @@ public final class Replica implements RaftGroup {
             new NodeMessages(spec.self(), node, guard, new SnapshotView(), context.diskSpace()));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
-        spec.name(),
+        spec.displayName(),
         spec.self(),
         log.lastIndex(),
         log.recovery().summary());
@@ -257,55 +224,47 @@ public final class Replica implements RaftGroup {
     storageFailed(corruption);
   }
 
-  public void storageFailed(Exception cause) {
-    String reason =
-        cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();
-    if (cause instanceof CorruptLogException corruption) {
-      String why = "damaged log: " + reason;
-      fail(
-          new Failure(why, cause),
-          () -> context.hardState().saveCorruption(spec.groupId(), corruption.firstIndex(), why));
-    } else {
-      fail(new Failure(reason, cause), () -> {});
-    }
-  }
+/** Fails the replica after a log error. Corruption also marks it for repair. */
+public void storageFailed(Exception cause) {
+if (cause instanceof CorruptLogException corruption) {
+String reason = "corrupt log: " + cause.getMessage();
+fail(reason, cause, store -> store.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
+} else {
+fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, store -> {});
+}
+}
 
   private void diverged(String reason) {
     stopWith(reason, StoredHealth.STORED_NO_VOTE);
   }
 
-  /** Handles a JRaft node error. Storage failures have already been reported with their cause. */
-  void nodeFailed(String reason) {
-    fail(new Failure(reason, null), () -> {});
-  }
+/** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
+void fatalError(Error error) {
+context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
+}
 
-  private void stopWith(String reason, StoredHealth health) {
-    fail(
-        new Failure(reason, null),
-        () -> context.hardState().saveHealth(spec.groupId(), health, reason));
-  }
+private void stopWith(String reason, StoredHealth health) {
+fail(reason, null, store -> store.saveHealth(spec.groupId(), health, reason));
+}
 
   private interface HealthChange {
-    void store() throws IOException;
+    void saveTo(HardStateStore store) throws IOException;
   }
 
-  private void fail(Failure failure, HealthChange health) {
-    if (!failed.compareAndSet(false, true)) {
-      return;
-    }
-    LOG.error("{}: replica stops: {}", spec.name(), failure.reason(), failure.cause());
-    try {
-      health.store();
-    } catch (IOException e) {
-      LOG.error("{}: its health cannot be stored", spec.name(), e);
-    }
-    stateMachine.failed(failure.reason());
-    onFailure.accept(failure);
-  }
+private void fail(String reason, Exception cause, HealthChange health) {
+if (!failed.compareAndSet(false, true)) { return; }
+LOG.error("{}: stopping the replica: {}", name(), reason, cause);
+try { health.saveTo(context.hardState()); } catch (IOException e) {
+LOG.error("{}: failed to persist the replica's health", name(), e);
+}
+stateMachine.failed(reason);
+factory.leaderStopped();
+onFailure.accept(reason);
+}
 
   /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
   public void stepDownAndRestart(String reason) {
-    fail(new Failure(reason, null), () -> {});
+    fail(reason, null, store -> {});
   }
 
   /**
@@ -367,6 +326,8 @@ public final class Replica implements RaftGroup {
         new CorruptLogException(
             spec.directory(),
             first - 1,
+            first - 1,
+            true,
             "the log starts at offset " + offset + ", but earlier records should still exist"));
     return true;
   }
@@ -385,8 +346,12 @@ public final class Replica implements RaftGroup {
     node.shutdown();
     joinNode();
     truncator.stop();
-    ReplicaFiles.closeQuietly(log);
-    factory.ended(stateMachine);
+    closeLog();
+}
+
+private void closeLog() {
+try { log.close(); } catch (IOException e) { LOG.warn("{}: failed to close the log: {}", name(), e.getMessage()); }
+factory.stopped();
   }
 
   private void joinNode() {
@@ -399,12 +364,10 @@ public final class Replica implements RaftGroup {
 
   @Override
   public String name() {
-    return spec.name();
+    return spec.displayName();
   }
 
-  PeerId self() {
-    return spec.self();
-  }
+
 
   void setLeader(int brokerId) {
     leader = brokerId;
@@ -429,24 +392,19 @@ public final class Replica implements RaftGroup {
     leaderTerm = 0;
   }
 
-  /** What other brokers may copy. Any thread. */
-  public ReplicaSource.Source asSource() {
-    // Not one that was replaced without knowing it yet.
-    long leads = leaderTerm != 0 && hasQuorumContact() ? leaderTerm : 0;
-    ConfigurationAt newest = configurations.newest();
-    return new ReplicaSource.Source(
-        spec.self().toString(),
-        false,
-        newest == null ? 0 : newest.getIndex(),
-        newest == null ? 0 : newest.getTerm(),
-        log,
-        true,
-        true,
-        metaStorage.getTerm(),
-        leads,
-        leads == 0 ? log.lastIndex() : node.getLastLogIndex(),
-        this::storageFailed);
-  }
+/** Returns the term in which this replica is the leader and has quorum contact, or 0. */
+public long confirmedLeaderTerm() {
+long term = leaderTerm;
+return term != 0 && members.hasQuorumContact(term) ? term : 0;
+}
+
+/** Returns the last log index, including entries that are not written yet. */
+public long lastProposedIndex() { return node.getLastLogIndex(); }
+
+/** Returns the latest configuration entry, or an empty one with index 0. */
+public ConfigurationAt latestConfiguration() {
+return Objects.requireNonNullElse(configurations.newest(), ConfigurationAt.getDefaultInstance());
+}
 
   @Override
   public boolean isLeader() {
@@ -564,12 +522,14 @@ public final class Replica implements RaftGroup {
   }
 
   int brokerId() {
-    return PeerIds.brokerOf(self());
+    return PeerIds.brokerOf(spec.self());
   }
 
   public ReplicaSpec spec() {
     return spec;
   }
+
+
 
   public PartitionLog log() {
     return log;

@@ -175,7 +175,7 @@ public final class ReplicaMembers {
     if (!status.isOk()) {
       LOG.info(
           "{}: cannot transfer leadership to broker {}: {}",
-          spec.name(),
+          spec.displayName(),
           toBrokerId,
           status.getErrorMsg());
     }
@@ -206,7 +206,7 @@ public final class ReplicaMembers {
    */
   public void change(
       Collection<PeerId> voters, Collection<PeerId> learners, Consumer<String> done) {
-    LOG.info("{}: changing voters to {} and learners to {}", spec.name(), voters, learners);
+    LOG.info("{}: changing voters to {} and learners to {}", spec.displayName(), voters, learners);
     try {
       node.changePeers(
           new Configuration(voters, learners),
@@ -227,7 +227,7 @@ public final class ReplicaMembers {
       skipTerms();
     }
     Status status = node.resetPeers(alone);
-    LOG.warn("{}: forcing {} to be the only member: {}", spec.name(), spec.self(), status);
+    LOG.warn("{}: forcing {} to be the only member: {}", spec.displayName(), spec.self(), status);
   }
 
   /**

@@ -1,37 +1,33 @@
 package io.millrace.broker.raft;
-
-import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.log.FsyncPolicy;
+import java.util.List;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
 import java.nio.file.Path;
-import java.util.List;
+import com.alipay.sofa.jraft.entity.PeerId;
 
 /**
- * One replica that this broker shall run.
+ * The identity and configuration of a local replica.
  *
- * @param name of the group in status and logs
- * @param groupId of the group inside JRaft, unique over all clusters that share a JVM
- * @param directory of its log and checkpoints; must exist
- * @param self this replica
- * @param initialVoters the voters with which the group began. One of them may begin with an empty
- *     log and this configuration; any other replica joins, completed from a leader, and takes the
- *     configuration from its log
+ * @param name the Raft group's name in status and repair requests
+ * @param groupId its key in JRaft and the hard state, unique among all clusters in one JVM
+ * @param displayName its name in logs and errors, such as {@code orders-2}
+ * @param directory the existing directory that holds the log and checkpoints
+ * @param self this replica's peer id
+ * @param initialVoters the group's first configuration. Only these replicas may start with an empty log; all others first copy the leader's log.
  */
-public record ReplicaSpec(
-    String name,
-    String groupId,
-    Path directory,
-    LogIdentity identity,
-    LogConfig logConfig,
-    PeerId self,
-    List<PeerId> initialVoters) {
+public record ReplicaSpec(String name, String groupId, String displayName, Path directory, LogIdentity identity, LogConfig logConfig, PeerId self, List<PeerId> initialVoters) {
 
   public ReplicaSpec {
     initialVoters = List.copyOf(initialVoters);
   }
 
-  /** True if the replica may begin with an empty log. */
-  boolean isInitialVoter() {
+  public boolean isInitialVoter() {
     return initialVoters.contains(self);
+  }
+
+  /** Returns whether the replica acknowledges entries only after they are fsynced. */
+  public boolean syncsBeforeAck() {
+    return logConfig.fsync() == FsyncPolicy.ALWAYS;
   }
 }

@@ -1,4 +1,5 @@
 package io.millrace.broker.raft;
+import java.nio.ByteBuffer;
 
 import com.alipay.sofa.jraft.Closure;
 import com.alipay.sofa.jraft.Iterator;
@@ -20,12 +21,7 @@ import io.millrace.broker.raft.transport.PeerIds;
 final class StateMachineBridge extends StateMachineAdapter {
 
   /** Carries a {@link ProposalCallback} through JRaft. */
-  static final class ProposalClosure implements Closure {
-    private final ProposalCallback callback;
-
-    ProposalClosure(ProposalCallback callback) {
-      this.callback = callback;
-    }
+  record ProposalClosure(ProposalCallback callback) implements Closure {
 
     /**
      * Called only on failure. JRaft reports EBUSY before appending, for a full queue or a
@@ -41,20 +37,19 @@ final class StateMachineBridge extends StateMachineAdapter {
   private final ReplicaStateMachine stateMachine;
   private final Checkpointer checkpointer;
   private final Replica replica;
-  private volatile PrefixTruncator truncator;
+  private final StateMachineFactory observer;
+private final PrefixTruncator truncator;
   private volatile long appliedIndex;
   private long appliedTerm;
 
-  StateMachineBridge(Replica replica, ReplicaStateMachine stateMachine, Checkpointer checkpointer) {
+  StateMachineBridge(Replica replica, ReplicaStateMachine stateMachine, StateMachineFactory observer, Checkpointer checkpointer, PrefixTruncator truncator) {
+this.observer = observer; this.truncator = truncator;
     this.replica = replica;
     this.stateMachine = stateMachine;
     this.checkpointer = checkpointer;
   }
 
-  /** Before the node starts. */
-  void releaseWith(PrefixTruncator prefixRelease) {
-    truncator = prefixRelease;
-  }
+
 
   /** Returns the index of the last applied data entry. */
   long appliedIndex() {
@@ -62,27 +57,30 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   @Override
-  public void onApply(Iterator iterator) {
-    long bytes = 0;
-    while (iterator.hasNext()) {
-      var batch = iterator.getData();
-      ProposalCallback local =
-          iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
-      bytes += batch.remaining();
-      try {
-        stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
-      } catch (RuntimeException | Error e) {
-        // Never checkpoint partially updated state. JRaft stops the node.
-        checkpointer.stop();
-        throw e;
-      }
-      appliedTerm = iterator.getTerm();
-      appliedIndex = iterator.getIndex();
-      iterator.next();
-    }
-    stateMachine.applyBatchEnd(appliedIndex);
-    checkpointer.applied(appliedIndex, appliedTerm, bytes);
-  }
+public void onApply(Iterator iterator) {
+try { applyAll(iterator); } catch (RuntimeException | Error e) {
+// Never checkpoint partially updated state. JRaft stops the node.
+checkpointer.stop();
+if (e instanceof Error error) { replica.fatalError(error); }
+throw e;
+}
+}
+
+private void applyAll(Iterator iterator) {
+long bytes = 0;
+while (iterator.hasNext()) {
+ByteBuffer batch = iterator.getData();
+ProposalCallback local = iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
+bytes += batch.remaining();
+stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
+appliedTerm = iterator.getTerm();
+appliedIndex = iterator.getIndex();
+iterator.next();
+}
+stateMachine.applyBatchEnd(appliedIndex);
+observer.entriesApplied();
+checkpointer.applied(appliedIndex, appliedTerm, bytes);
+}
 
   /**
    * Restores the checkpoint before the node starts, because JRaft hangs if {@link #onSnapshotLoad}
@@ -104,16 +102,13 @@ final class StateMachineBridge extends StateMachineAdapter {
     return true; // Already restored. JRaft needs only the index, term and configuration.
   }
 
-  /** The image for a checkpoint; FSM thread only. */
-  ByteString image() {
-    return stateMachine.checkpoint();
-  }
+
 
   @Override
   public void onLeaderStart(long term) {
     if (replica.onLeaderStart(term)) {
-      replica.setLeader(PeerIds.brokerOf(replica.self()));
-      stateMachine.leaderStarted(term);
+      replica.setLeader(replica.brokerId());
+      stateMachine.leaderStarted(term); observer.leaderStarted(term);
     }
   }
 
@@ -122,7 +117,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     boolean transfer = status.getRaftError() == RaftError.ETRANSFERLEADERSHIP;
     replica.setLeader(0);
     replica.onLeaderStop();
-    stateMachine.leaderStopped(transfer);
+    stateMachine.leaderStopped(transfer); observer.leaderStopped();
   }
 
   @Override
@@ -140,7 +135,7 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public void onError(RaftException error) {
-    replica.nodeFailed(error.getStatus().getErrorMsg());
+    replica.stepDownAndRestart(error.getStatus().getErrorMsg());
   }
 
   @Override

@@ -1,4 +1,5 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.common.BrokerExecutors;
 
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
@@ -44,19 +45,13 @@ public final class LeaderTransfers implements AutoCloseable {
   private final IntPredicate canLead;
   private final ScheduledExecutorService worker;
 
-  public LeaderTransfers(
-      int brokerId, LocalPartitions partitions, ReplicaManager replicas, IntPredicate canLead) {
-    this.brokerId = brokerId;
+  public LeaderTransfers(BrokerExecutors executors, LocalPartitions partitions, ReplicaManager replicas, IntPredicate canLead) {
+    this.brokerId = executors.brokerId();
     this.partitions = partitions;
     this.replicas = replicas;
     this.canLead = canLead;
     this.worker =
-        Executors.newSingleThreadScheduledExecutor(
-            task -> {
-              Thread thread = new Thread(task, "leader-transfers-" + brokerId);
-              thread.setDaemon(true);
-              return thread;
-            });
+        executors.newScheduler("leader-transfers", 1);
   }
 
   public void start() {
@@ -65,7 +60,7 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferIfDiskHung() {
-    if (replicas.withHungDisk().isEmpty()) {
+    if (!replicas.isDiskHung()) {
       return;
     }
     Replica metadata = replicas.running(MetadataGroup.NAME);
@@ -84,28 +79,25 @@ public final class LeaderTransfers implements AutoCloseable {
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
     if (partition == null || replica == null || partition.leaderTerm() == 0) {
-      return CompletableFuture.completedFuture(
-          new LeaderMover.Result(false, "broker " + brokerId + " does not lead " + key));
+      return rejected( "broker " + brokerId + " is not the leader");
     }
     if (!canLead.test(move.to())) {
-      return CompletableFuture.completedFuture(
-          new LeaderMover.Result(
-              false,
+      return rejected(
               "broker "
                   + move.to()
                   + " is not connected to "
                   + brokerId
-                  + ", or its disk is hung"));
+                  + ", or its disk is hung");
     }
     if (!replica.canTransferTo(move.to())) {
-      return CompletableFuture.completedFuture(
-          new LeaderMover.Result(
-              false, "the replica on broker " + move.to() + " is lagging or offline"));
+      return rejected( "the replica on broker " + move.to() + " is lagging or offline");
     }
     return transfer(partition, replica, move.to());
   }
 
-  private CompletableFuture<LeaderMover.Result> transfer(
+  private static CompletableFuture<LeaderMover.Result> rejected(String reason) { return CompletableFuture.completedFuture(new LeaderMover.Result(false, reason)); }
+
+private CompletableFuture<LeaderMover.Result> transfer(
       Partition partition, Replica replica, int to) {
     return partition
         .closeForTransfer()
@@ -114,7 +106,7 @@ public final class LeaderTransfers implements AutoCloseable {
             (drained, failure) -> {
               // With a hung disk the drain may never finish. The in-flight batches have long been
               // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
-              boolean ready = failure == null || !replicas.withHungDisk().isEmpty();
+              boolean ready = failure == null || replicas.isDiskHung();
               if (ready && replica.transferLeadership(to)) {
                 return new LeaderMover.Result(true, "");
               }

@@ -1,4 +1,5 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.common.BrokerExecutors;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.LeaderDirectory;
@@ -51,7 +52,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   /** Directories are created in parallel so that the file system can combine their fsyncs. */
   private static final int CREATE_THREADS = 8;
 
-  private final int brokerId;
+  private final BrokerExecutors executors; private final int brokerId;
   private final String clusterId;
   private final ReplicaDirectories directories;
   private final ReplicaManager replicas;
@@ -64,8 +65,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final Map<String, String> topicNames = new ConcurrentHashMap<>();
   private volatile Consumer<String> changed = group -> {};
 
-  public LocalPartitions(
-      int brokerId,
+  public LocalPartitions(BrokerExecutors executors,
       String clusterId,
       ReplicaDirectories directories,
       ReplicaManager replicas,
@@ -73,7 +73,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       PartitionEnvironment environment,
       LeaderDirectory leaders,
       MetadataService metadata) {
-    this.brokerId = brokerId;
+    this.executors = executors; this.brokerId = executors.brokerId();
     this.clusterId = clusterId;
     this.directories = directories;
     this.replicas = replicas;
@@ -182,13 +182,9 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids) {
     Map<ReplicaId, Exception> failures = new ConcurrentHashMap<>();
-    ExecutorService threads = Executors.newFixedThreadPool(Math.min(ids.size(), CREATE_THREADS));
+    ExecutorService threads = executors.newPool("create-replicas", CREATE_THREADS);
     try {
-      List<CompletableFuture<Void>> all = new ArrayList<>();
-      for (ReplicaId id : ids) {
-        all.add(CompletableFuture.runAsync(() -> createOne(id, failures), threads));
-      }
-      all.forEach(CompletableFuture::join);
+      ids.stream().map(id -> CompletableFuture.runAsync(() -> createOne(id, failures), threads)).toList().forEach(CompletableFuture::join);
     } finally {
       threads.shutdown();
     }
@@ -208,16 +204,10 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     ReplicaId id = replica.id();
     started.put(id.groupName(), id);
     topicNames.put(id.groupName(), replica.topic());
-    replicas.start(
-        specOf(replica),
-        new PartitionFactory(
-            new PartitionId(id.topicId(), id.partition(), replica.topic()),
-            PartitionSettings.of(
-                replica.settings().getMaxRecordBytes(), replica.settings().getMaxPartitionBytes()),
-            environment,
-            leaders,
-            serving,
-            () -> changed.accept(id.groupName())));
+    TopicSettings topic = replica.settings();
+var partitionId = new PartitionId(id.topicId(), id.partition(), replica.topic());
+var settings = PartitionSettings.of(topic.getMaxRecordBytes(), topic.getMaxPartitionBytes());
+replicas.start(specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()), new PartitionFactory(new RaftGroupId(id.topicId(), id.partition()), (group, log) -> new Partition(partitionId, settings, environment, group, log), leaders, serving, () -> changed.accept(id.groupName())));
   }
 
   /**
@@ -233,26 +223,11 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     return started.get(groupName);
   }
 
-  /**
-   * Returns all started replicas by Raft group name, including those that are currently offline.
-   */
-  Map<String, ReplicaId> startedByGroup() {
-    return Map.copyOf(started);
-  }
 
-  private ReplicaSpec specOf(Start replica) {
-    ReplicaId id = replica.id();
-    List<PeerId> initialVoters =
-        replica.initialVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList();
-    return new ReplicaSpec(
-        id.groupName(),
-        id.groupName(),
-        directories.of(id),
-        new LogIdentity(clusterId, id.topicId(), id.partition()),
-        logConfig(replica.settings()),
-        PeerIds.of(brokerId, id.idx()),
-        initialVoters);
-  }
+
+private ReplicaSpec specOf(ReplicaId id, String topic, LogConfig config, List<Integer> voters) {
+return new ReplicaSpec(id.groupName(), id.groupName(), topic + "-" + id.partition(), directories.of(id), new LogIdentity(clusterId, id.topicId(), id.partition()), config, PeerIds.of(brokerId, id.idx()), voters.stream().map(voter -> PeerIds.of(voter, 0)).toList());
+}
 
   static LogConfig logConfig(TopicSettings settings) {
     FsyncPolicy policy =
@@ -289,7 +264,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     } else if (partition != null) {
       partition.shutDown(); // The topic still exists, so redirect clients to other replicas.
     }
-    replicas.stop(id.groupName()).join();
+    replicas.stop(id.groupName());
   }
 
   /**
@@ -320,7 +295,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (!hardState.contains(id.groupName())) {
       return false;
     }
-    if (hardState.state(id.groupName()).health() != StoredHealth.STORED_JOINS) {
+    if (!hardState.state(id.groupName()).isJoining()) {
       hardState.saveHealth(
           id.groupName(),
           StoredHealth.STORED_NO_VOTE,
@@ -339,16 +314,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public void markNotStarted(ReplicaId id, String topic, String reason) {
     topicNames.put(id.groupName(), topic);
-    replicas.markNotStarted(
-        new ReplicaSpec(
-            id.groupName(),
-            id.groupName(),
-            directories.of(id),
-            new LogIdentity(clusterId, id.topicId(), id.partition()),
-            new LogConfig(FsyncPolicy.ALWAYS, 0, LogConfig.DEFAULT_SEGMENT_BYTES),
-            PeerIds.of(brokerId, id.idx()),
-            List.of()),
-        reason);
+    LogConfig config = new LogConfig(FsyncPolicy.ALWAYS, 0, LogConfig.DEFAULT_SEGMENT_BYTES);
+replicas.markNotStarted(specOf(id, topic, config, List.of()), reason);
   }
 
   @Override

@@ -1,4 +1,6 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.replica.repair.NetworkRepairPeers;
+import io.millrace.broker.peer.PeerClient;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.controller.ClusterRpc;
@@ -29,7 +31,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   private final int brokerId;
   private final ReplicaManager replicas;
   private final PartitionLookup partitions;
-  private final ClusterRpc links;
+  private final PeerClient client;
   private final LeaderMover mover;
   private final IntPredicate canLead;
   private volatile Map<String, String> progress = Map.of();
@@ -42,13 +44,13 @@ public final class LocalRaftGroups implements LedRaftGroups {
       int brokerId,
       ReplicaManager replicas,
       PartitionLookup partitions,
-      ClusterRpc links,
+      PeerClient client,
       LeaderMover mover,
       IntPredicate canLead) {
     this.brokerId = brokerId;
     this.replicas = replicas;
     this.partitions = partitions;
-    this.links = links;
+    this.client = client;
     this.mover = mover;
     this.canLead = canLead;
   }
@@ -99,26 +101,18 @@ public final class LocalRaftGroups implements LedRaftGroups {
   @Override
   public CompletableFuture<List<MemberState>> queryMembers(
       RaftGroupId key, Collection<Integer> brokers) {
-    List<CompletableFuture<MemberState>> requests = new ArrayList<>();
-    for (int broker : brokers) {
-      requests.add(
-          links
-              .replicaState(broker, key.groupName())
-              .handle((state, failure) -> failure == null ? toMemberState(state) : null));
-    }
-    return CompletableFuture.allOf(requests.toArray(CompletableFuture[]::new))
-        .thenApply(
-            all ->
-                requests.stream()
-                    .map(CompletableFuture::join)
-                    .filter(response -> response != null)
-                    .toList());
-  }
+    return queryReplicas(key, brokers).thenApply(states -> states.values().stream().map(LocalRaftGroups::toMemberState).toList());
+}
+
+/** Returns the state of each reachable replica, in a mutable map ordered by broker id. */
+public CompletableFuture<Map<Integer, ReplicaStateResponse>> queryReplicas(RaftGroupId key, Collection<Integer> brokers) {
+return NetworkRepairPeers.queryStates(client, key.groupName(), brokers).thenApply(states -> {
+states.values().removeIf(state -> !state.getPresent());
+return states; });
+}
 
   private static MemberState toMemberState(ReplicaStateResponse state) {
-    if (state.getContext().hasError() || !state.getPresent() || state.getReplica().isEmpty()) {
-      return null;
-    }
+    
     return new MemberState(
         nameOf(PeerIds.parse(state.getReplica())),
         state.getVotes(),

@@ -1,117 +1,93 @@
 package io.millrace.broker.replica;
-
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.ConcurrentHashMap;
 import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.util.HashMap;
+import java.io.IOException;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import java.util.Map;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.Replica;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.io.IOException;
-import java.util.Collection;
-import java.util.HashMap;
-import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.Set;
 import java.util.function.Supplier;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.concurrent.TimeUnit;
 
-/**
- * How far the logs of a broker are on disk: fdatasyncs those of policy {@code interval}, and stores
- * the sync marks of all in the votes files once a second.
- *
- * <p>Threads: its work runs on the given ones, several logs at a time; {@link #save} on any.
- *
- * <p>Errors: a failed sync ends its replica; a mark that cannot be stored is tried again.
- */
+/** Fsyncs the logs of topics with {@code fsync=interval}, and saves the recovery points of all logs once per second. A failed fsync stops its replica. Thread-safe. */
 final class LogFlusher {
 
   private static final Logger LOG = LoggerFactory.getLogger(LogFlusher.class);
 
-  private static final long MARK_INTERVAL_MILLIS = 1000;
-  private static final long SYNC_TICK_MILLIS = 10;
+  private static final long SAVE_INTERVAL_MILLIS = 1000;
+  private static final long TICK_MILLIS = 10;
 
-  private final HardStateStore votes;
-  private final Supplier<Collection<ReplicaSlot>> slots;
-  private final ScheduledExecutorService threads;
-  private final AtomicBoolean intervalSyncs = new AtomicBoolean();
+  private final HardStateStore hardState;
+  private final Supplier<List<Replica>> running;
+  private final ScheduledExecutorService executor;
+  private final AtomicBoolean ticking = new AtomicBoolean();
 
-  LogFlusher(
-      HardStateStore votes,
-      Supplier<Collection<ReplicaSlot>> slots,
-      ScheduledExecutorService threads) {
-    this.votes = votes;
-    this.slots = slots;
-    this.threads = threads;
-    threads.scheduleWithFixedDelay(
-        this::storeMarks, MARK_INTERVAL_MILLIS, MARK_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+  /** Replicas whose last fsync is still running or started less than one interval ago. */
+  private final Set<Replica> recentlySynced = ConcurrentHashMap.newKeySet();
+
+  LogFlusher(HardStateStore hardState, Supplier<List<Replica>> running, ScheduledExecutorService executor) {
+    this.hardState = hardState;
+    this.running = running;
+    this.executor = executor;
+    repeat(() -> saveRecoveryPoints(running.get()), SAVE_INTERVAL_MILLIS);
   }
 
-  /** From the first such log on: without one nobody wakes a hundred times a second. */
-  void startIntervalSyncs() {
-    if (intervalSyncs.compareAndSet(false, true)) {
-      try {
-        threads.scheduleWithFixedDelay(
-            this::syncIntervalLogs, SYNC_TICK_MILLIS, SYNC_TICK_MILLIS, TimeUnit.MILLISECONDS);
-      } catch (RejectedExecutionException e) {
-        LOG.debug("no syncs by time, the broker stops", e);
+  /** Starts the fsync timer with the first log that needs it, to keep other brokers idle. */
+  void started(Replica replica) {
+    if (usesInterval(replica) && ticking.compareAndSet(false, true)) {
+      repeat(this::syncDueLogs, TICK_MILLIS);
+    }
+  }
+
+  private void repeat(Runnable task, long millis) {
+    executor.scheduleWithFixedDelay(task, millis, millis, TimeUnit.MILLISECONDS);
+  }
+
+  private static boolean usesInterval(Replica replica) {
+    return replica.spec().logConfig().fsync() == FsyncPolicy.INTERVAL;
+  }
+
+  private void syncDueLogs() {
+    for (Replica replica : running.get()) {
+      if (usesInterval(replica) && replica.log().dirty() && recentlySynced.add(replica)) {
+        long intervalMillis = replica.spec().logConfig().fsyncIntervalMillis();
+        long nextNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(intervalMillis);
+        executor.execute(() -> sync(replica, nextNanos));
       }
     }
   }
 
-  private void syncIntervalLogs() {
-    long now = TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
-    for (ReplicaSlot slot : slots.get()) {
-      Replica replica = slot.replica;
-      if (replica != null
-          && slot.spec.logConfig().fsync() == FsyncPolicy.INTERVAL
-          && now - slot.lastSyncMillis >= slot.spec.logConfig().fsyncIntervalMillis()
-          && replica.log().dirty()
-          && slot.syncing.compareAndSet(false, true)) {
-        slot.lastSyncMillis = now;
-        threads.execute(() -> sync(slot, replica));
-      }
-    }
-  }
-
-  private static void sync(ReplicaSlot slot, Replica replica) {
+  private void sync(Replica replica, long nextNanos) {
     try {
       replica.log().sync();
     } catch (IOException | RuntimeException e) {
       replica.storageFailed(e);
-    } finally {
-      slot.syncing.set(false);
     }
+    executor.schedule(() -> recentlySynced.remove(replica), nextNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
   }
 
-  private void storeMarks() {
+  /** Saves the recovery points that have changed. On failure, the older ones remain valid. */
+  void saveRecoveryPoints(List<Replica> replicas) {
     Map<String, PartitionLog> changed = new HashMap<>();
-    for (ReplicaSlot slot : slots.get()) {
-      Replica replica = slot.replica;
-      if (replica != null
-          && !replica.log().recoveryPoint().equals(votes.state(slot.groupId()).recoveryPoint())) {
-        changed.put(slot.groupId(), replica.log());
+    for (Replica replica : replicas) {
+      String group = replica.spec().groupId();
+      RecoveryPoint point = replica.log().recoveryPoint();
+      if (point.index() > 0 && !point.equals(hardState.state(group).recoveryPoint())) {
+        changed.put(group, replica.log());
       }
     }
-    if (changed.isEmpty()) {
-      return;
-    }
     try {
-      votes.saveRecoveryPoints(changed.keySet(), group -> changed.get(group).recoveryPoint());
+      hardState.saveRecoveryPoints(changed.keySet(), group -> changed.get(group).recoveryPoint());
     } catch (IOException e) {
-      LOG.error("sync marks cannot be stored: {}", e.getMessage());
-    }
-  }
-
-  /** The last mark of a log that was closed. */
-  void save(ReplicaSlot slot, RecoveryPoint mark) {
-    try {
-      if (mark != null) {
-        votes.saveRecoveryPoints(Map.of(slot.groupId(), mark));
-      }
-    } catch (IOException e) {
-      LOG.error("{}: its sync mark cannot be stored", slot.name(), e);
+      LOG.error("Failed to save recovery points: {}", e.getMessage());
     }
   }
 }

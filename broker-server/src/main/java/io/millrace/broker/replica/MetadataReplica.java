@@ -1,60 +1,119 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.datadir.RaftDirectory;
+import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.raft.ReplicaStateMachine;
 
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.datadir.DataDirectory;
-import io.millrace.broker.datadir.DataLayout;
-import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.datadir.MirroredProperties;
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.raft.ReplicaStateMachine;
-import io.millrace.broker.raft.StateMachineFactory;
-import io.millrace.broker.raft.transport.PeerIds;
-import java.util.UUID;
+import java.io.IOException;
+import java.util.Map;
+import java.util.concurrent.Executor;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * This broker's replica of the metadata group. Its state machine is one object for the life of the
- * broker, since many parts listen to it; a new start of the replica empties it first.
+ * This broker's replica of the metadata group. An initial voter has replica index 0. A broker that joins later, or whose replica was replaced, receives a higher index when it registers and then copies the log from the leader. The index is stored in {@code raft/meta-replica}.
+ *
+ * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new index is stored last. After a crash in between, the peers trigger the replacement again. The term and vote are always kept.
+ *
+ * <p>Threading: thread-safe. Replacements run on the executor.
  */
-final class MetadataReplica implements StateMachineFactory {
+public final class MetadataReplica {
 
-  private static final long SEGMENT_BYTES = 16L * 1024 * 1024;
+  private static final Logger LOG = LoggerFactory.getLogger(MetadataReplica.class);
 
-  /** The metadata group belongs to no topic. */
-  private static final UUID NO_TOPIC = new UUID(0, 0);
+  public static final String FILE = "meta-replica";
+  private static final String IDX = "idx";
+  private static final int FORMAT = 1;
+private static final long SEGMENT_BYTES = 16L << 20;
 
+  private final DataDirectory directory;
+  private final ReplicaManager replicas;
   private final MetadataGroup group;
+  private final Executor executor;
+  private final MirroredProperties file;
+  private volatile int idx; // -1 until assigned. Written under this.
 
-  MetadataReplica(MetadataGroup group) {
+  public MetadataReplica(
+      DataDirectory directory,
+      Disk disk,
+      ReplicaManager replicas,
+      MetadataGroup group,
+      Executor executor)
+      throws IOException {
+    this.directory = directory;
+    this.replicas = replicas;
     this.group = group;
+    this.executor = executor;
+    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
+    idx =
+        file.exists()
+            ? Integer.parseInt(directory.read(file).get(IDX))
+            : directory.joins() ? -1 : 0;
   }
 
-  /**
-   * @param idx 0 = it founds the group
-   */
-  static ReplicaSpec spec(LocalBroker identity, DataDirectory directory, int idx) {
-    return new ReplicaSpec(
-        MetadataGroup.NAME,
-        MetadataGroup.NAME + "-" + identity.clusterId(),
-        DataLayout.metadataLog(directory.path()),
-        new LogIdentity(identity.clusterId(), NO_TOPIC, 0),
-        new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
-        PeerIds.of(identity.id(), idx),
-        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList());
+  /** Returns whether this data directory has yet to be admitted to the cluster. */
+  public boolean isJoining() {
+    return idx < 0;
   }
 
-  @Override
-  public ReplicaStateMachine create(RaftGroup raft, PartitionLog log) {
-    group.replicaRestarts();
-    group.attach(raft);
-    return group;
+  /** Returns whether the given replica index supersedes the local one. */
+  public boolean isReplacedBy(int laterIdx) {
+    return idx >= 0 && laterIdx > idx;
   }
 
-  @Override
-  public void ended(ReplicaStateMachine stateMachine) {
-    // The last state stays readable.
+  /** Starts the replica if its index has been assigned. */
+  public synchronized void start() {
+    if (idx >= 0) {
+      replicas.start(spec(idx), this::resetStateMachine);
+    }
+  }
+
+private ReplicaSpec spec(int replicaIdx) {
+String clusterId = directory.identity().clusterId();
+return new ReplicaSpec(MetadataGroup.NAME, MetadataGroup.NAME + "-" + clusterId, "metadata", RaftDirectory.meta(directory.raft()), new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0), new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES), PeerIds.of(directory.identity().id(), replicaIdx), directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList());
+}
+
+/** Reuses one state machine across restarts, because many components listen to it. */
+private ReplicaStateMachine resetStateMachine(RaftGroup raft, PartitionLog log) {
+group.replicaRestarts();
+group.attach(raft);
+return group;
+}
+
+  /** Adopts the replica index that the metadata leader assigned at registration. */
+  public void registered(int givenIdx) {
+    if (givenIdx > 0) {
+      executor.execute(() -> become(givenIdx));
+    }
+  }
+
+  private synchronized void become(int givenIdx) {
+    if (givenIdx <= idx) {
+      return;
+    }
+    ReplicaSpec next = spec(givenIdx);
+    try {
+      if (idx >= 0) {
+        LOG.warn("The local metadata replica was replaced; quarantining its files");
+        replicas.stop(MetadataGroup.NAME);
+      }
+      replicas.resetToJoining(next, this::resetStateMachine);
+      file.write(Map.of(IDX, Integer.toString(givenIdx)));
+      idx = givenIdx;
+      start();
+    } catch (IOException | RuntimeException e) {
+      // The peers keep announcing the new index, which triggers a retry.
+      LOG.error("Failed to create the metadata replica", e);
+    }
   }
 }

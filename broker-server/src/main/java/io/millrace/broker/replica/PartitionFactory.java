@@ -1,125 +1,54 @@
 package io.millrace.broker.replica;
-
-import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.log.PartitionLog;
+import java.util.Map;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionEnvironment;
-import io.millrace.broker.partition.PartitionId;
-import io.millrace.broker.partition.PartitionSettings;
-import io.millrace.broker.raft.ProposalCallback;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.StateMachineFactory;
-import java.nio.ByteBuffer;
-import java.util.Map;
 
-/**
- * Makes the {@link Partition} of a replica at each of its starts, puts it where requests find it,
- * and tells the leader directory of its leadership.
- *
- * @param changed told when the log start moved or a segment was closed
- */
-record PartitionFactory(
-    PartitionId id,
-    PartitionSettings settings,
-    PartitionEnvironment environment,
-    LeaderDirectory leaders,
-    Map<RaftGroupId, Partition> serving,
-    Runnable changed)
-    implements StateMachineFactory {
+/** Creates a new {@link Partition} each time its replica starts, registers it for request routing, and publishes its leadership. */
+final class PartitionFactory implements StateMachineFactory {
 
-  @Override
-  public ReplicaStateMachine create(RaftGroup group, PartitionLog log) {
-    Partition partition = new Partition(id, settings, environment, group, log);
-    serving.put(key(), partition);
-    return new Announcing(partition);
-  }
+private final RaftGroupId id;
+private final BiFunction<RaftGroup, PartitionLog, Partition> constructor;
+private final LeaderDirectory leaders;
+private final Map<RaftGroupId, Partition> serving;
+private final Runnable onLogChange;
+private volatile Partition partition;
+private long logStartOffset; // State machine thread only.
 
-  private RaftGroupId key() {
-    return new RaftGroupId(id.topicId(), id.partition());
-  }
+/** {@code onLogChange} runs when the log start offset advances or a segment rolls. */
+PartitionFactory(RaftGroupId id, BiFunction<RaftGroup, PartitionLog, Partition> constructor, LeaderDirectory leaders, Map<RaftGroupId, Partition> serving, Runnable onLogChange) {
+this.id = id; this.constructor = constructor; this.leaders = leaders; this.serving = serving; this.onLogChange = onLogChange;
+}
 
-  @Override
-  public void ended(ReplicaStateMachine stateMachine) {
-    Partition partition = ((Announcing) stateMachine).partition;
-    partition.shutDown();
-    serving.remove(key(), partition);
-    leaders.localStopped(id.topicId(), id.partition());
-  }
+@Override
+public ReplicaStateMachine create(RaftGroup group, PartitionLog log) {
+partition = constructor.apply(group, log);
+serving.put(id, partition);
+return partition;
+}
 
-  @Override
-  public void segmentClosed() {
-    changed.run();
-  }
+@Override
+public void entriesApplied() {
+if (partition.logStartOffset() != logStartOffset) { logStartOffset = partition.logStartOffset(); onLogChange.run(); }
+}
 
-  /** The partition, and beside it the announcement of its leadership. */
-  private final class Announcing implements ReplicaStateMachine {
-    private final Partition partition;
+@Override
+public void leaderStarted(long term) { leaders.localStarted(id.topicId(), id.partition(), term); }
 
-    /** As last told; FSM thread. */
-    private long logStart;
+@Override
+public void leaderStopped() { leaders.localStopped(id.topicId(), id.partition()); }
 
-    Announcing(Partition partition) {
-      this.partition = partition;
-    }
+@Override
+public void segmentClosed() { onLogChange.run(); }
 
-    @Override
-    public void apply(long index, long term, ByteBuffer batch, ProposalCallback local) {
-      partition.apply(index, term, batch, local);
-    }
-
-    @Override
-    public void applyBatchEnd(long lastIndex) {
-      partition.applyBatchEnd(lastIndex);
-      if (partition.logStartOffset() != logStart) {
-        logStart = partition.logStartOffset();
-        changed.run();
-      }
-    }
-
-    @Override
-    public void logWritten(long lastIndex) {
-      partition.logWritten(lastIndex);
-    }
-
-    @Override
-    public void leaderStarted(long term) {
-      partition.leaderStarted(term);
-      leaders.localStarted(id.topicId(), id.partition(), term);
-    }
-
-    @Override
-    public void leaderStopped(boolean sameTermMayResume) {
-      partition.leaderStopped(sameTermMayResume);
-      leaders.localStopped(id.topicId(), id.partition());
-    }
-
-    @Override
-    public void leaderChanged(int leaderBrokerId, long term) {
-      partition.leaderChanged(leaderBrokerId, term);
-    }
-
-    @Override
-    public ByteString checkpoint() {
-      return partition.checkpoint();
-    }
-
-    @Override
-    public void restore(ByteString image, long index, long term) {
-      partition.restore(image, index, term);
-    }
-
-    @Override
-    public boolean isValidLogStart(long offset) {
-      return partition.isValidLogStart(offset);
-    }
-
-    @Override
-    public void failed(String reason) {
-      partition.failed(reason);
-      leaders.localStopped(id.topicId(), id.partition());
-    }
-  }
+@Override
+public void stopped() {
+Partition stopped = serving.remove(id);
+if (stopped != null) { stopped.shutDown(); }
+leaderStopped();
+}
 }

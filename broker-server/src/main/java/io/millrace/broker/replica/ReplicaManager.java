@@ -1,367 +1,492 @@
 package io.millrace.broker.replica;
-
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.raft.FastElections;
-import io.millrace.broker.raft.RaftContext;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.raft.ReplicaLogListener;
-import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.raft.ReplicationWindow;
-import io.millrace.broker.raft.StateMachineFactory;
-import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.replica.repair.RefillProgress;
-import io.millrace.broker.replica.repair.Refills;
-import io.millrace.broker.replica.repair.ReplicaSource;
-import io.millrace.broker.replica.repair.Scrubber;
-import java.io.IOException;
-import java.util.ArrayList;
 import java.util.Collection;
-import java.util.List;
-import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import io.millrace.broker.common.ControlLoop;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.io.DiskSpace;
+import java.util.EnumSet;
+import io.millrace.broker.raft.FastElections;
+import io.millrace.broker.common.FatalErrorHandler;
 import java.util.function.Function;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.io.IOException;
+import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import java.util.Map;
+import io.millrace.broker.replica.repair.NetworkRepairPeers;
+import java.util.Objects;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.raft.RaftContext;
+import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.replica.repair.RepairContext;
+import io.millrace.broker.replica.repair.RepairJob;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.ReplicaFiles;
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.ReplicationWindow;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import io.millrace.broker.replica.repair.Scrubber;
+import io.millrace.broker.raft.StateMachineFactory;
+import io.millrace.broker.raft.message.StoredHealth;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 
+import io.millrace.broker.replica.ReplicaSlot.State;
 /**
- * The replicas of one broker: which there are, and how they are. How one starts and ends is {@link
- * SlotLifecycle}, how far the logs are on disk {@link LogFlusher}, what an operator does to one
- * {@link ByHand}.
+ * Starts, restarts, repairs and stops the replicas of a broker. Each Raft group has one slot:
  *
- * <p>Owns: a few threads for starting and stopping (both block), and a few for syncs by time.
+ * <pre>
+ * from                 event                               to
+ * STARTING             the files are usable                RUNNING
+ * STARTING             only an operator can help           OFFLINE
+ * STARTING, RUNNING    failure without data loss           BACKOFF
+ * STARTING, RUNNING    acknowledged entries may be lost    REPAIRING
+ * RUNNING, BACKOFF     an operator requests a rebuild      REPAIRING
+ * BACKOFF, REPAIRING   the delay or repair ends            STARTING
+ * any                  removal or shutdown                 STOPPED
+ * </pre>
  *
- * <p>Threads: any.
+ * <p>Only a running replica has a Raft node, so a replica under repair cannot vote.
+ *
+ * <p>Threading: thread-safe. Transitions block on disk I/O, so they run on a pool while holding the slot's monitor. Queries take no slot monitor.
  */
 public final class ReplicaManager implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaManager.class);
 
-  /** Starting and stopping mostly waits for the disk; syncs that wait together are joined. */
-  private static final int THREADS = 8;
-
-  /** Logs that are synced by time at once: a busy disk joins what waits together. */
+  private static final int TRANSITION_THREADS = 8;
   private static final int SYNC_THREADS = 4;
-
-  private static final long MEMORY_INTERVAL_MILLIS = 1000;
+  private static final int REPAIR_THREADS = 4;
+  private static final long REPAIR_WAIT_MILLIS = 500;
+  private static final long REPAIR_RETRY_MILLIS = 3000;
+  private static final long SCRUB_CHECK_MILLIS = 10_000;
 
   private final RaftContext context;
+  private final HardStateStore hardState;
+  private final RepairContext repairContext;
   private final Map<String, ReplicaSlot> slots = new ConcurrentHashMap<>();
-  private final ScheduledExecutorService starter;
-  private final ScheduledExecutorService syncer;
+  private final ScheduledExecutorService transitions;
+  private final ScheduledExecutorService syncs;
+  private final ScheduledExecutorService repairs;
   private final FastElections fastElections;
-  private final Refills refills;
-  private final SlotLifecycle lifecycle;
-  private final ByHand byHand;
-  private final Scrubber scrubberOrNull;
-  private ReplicationWindow catchUpMemory; // of the syncer
+  private final LogFlusher flusher;
+  private final Scrubber scrubber;
+  private final ControlLoop scrubLoop;
+  private volatile boolean closed;
 
-  public ReplicaManager(RaftContext context) {
+  /** The {@code locator} returns the brokers assigned to a Raft group, which repairs copy from. */
+  public ReplicaManager(RaftContext context, Function<String, Collection<Integer>> locator) {
     this.context = context;
-    context
-        .network()
-        .disks()
-        .setLocal(
-            () -> context.diskSpace().level() != DiskSpace.Level.NORMAL,
-            () -> !withHungDisk().isEmpty());
-    // The sooner leaders hear of a full disk, the less they have on its way to it.
-    context.diskSpace().onChange(context.network()::pingNow);
-    this.starter = executor("replicas-" + context.brokerId() + "-", THREADS);
-    this.fastElections =
-        new FastElections(this::allRunning, executor("elections-" + context.brokerId() + "-", 1));
-    this.refills =
-        new Refills(
-            context.brokerId(),
-            context.disk(),
-            context.hardState(),
-            context.network(),
-            context.diskSpace(),
-            context.settings().refillBytesPerSecond(),
-            context.rebooted(),
-            TimeUnit.MILLISECONDS.toNanos(2L * context.settings().electionTimeoutMillis()));
-    this.scrubberOrNull =
-        context.settings().scrubBytesPerSecond() == 0
-            ? null
-            : new Scrubber(
-                context.brokerId(), context.disk(), this::allRunning, context.settings());
-    this.syncer = executor("log-sync-" + context.brokerId() + "-", SYNC_THREADS);
-    syncer.scheduleWithFixedDelay(
-        this::shareCatchUpMemory,
-        MEMORY_INTERVAL_MILLIS,
-        MEMORY_INTERVAL_MILLIS,
-        TimeUnit.MILLISECONDS);
-    LogFlusher marks = new LogFlusher(context.hardState(), slots::values, syncer);
-    this.lifecycle = new SlotLifecycle(context, refills, fastElections, marks, starter);
-    this.byHand = new ByHand(context.hardState(), refills, lifecycle);
-  }
+    this.hardState = context.hardState();
+    RaftSettings settings = context.settings();
+    DiskSpace diskSpace = context.diskSpace();
+    repairContext = new RepairContext(context.disk(), hardState, diskSpace, RateThrottler.ofSystem(settings.refillBytesPerSecond()), context.rebooted(), TimeUnit.MILLISECONDS.toNanos(2L * settings.electionTimeoutMillis()), locator);
+    transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
+    syncs = newBackgroundScheduler("log-sync", SYNC_THREADS);
+    repairs = newBackgroundScheduler("repair", REPAIR_THREADS);
+    fastElections = new FastElections(this::allRunning, newBackgroundScheduler("elections", 1));
+    flusher = new LogFlusher(hardState, this::allRunning, syncs);
+    syncs.scheduleWithFixedDelay(this::resizeReplicationWindows, 1, 1, TimeUnit.SECONDS);
 
-  private static ScheduledExecutorService executor(String prefix, int threads) {
-    AtomicInteger count = new AtomicInteger();
-    ScheduledThreadPoolExecutor executor =
-        new ScheduledThreadPoolExecutor(
-            threads,
-            task -> {
-              Thread thread = new Thread(task, prefix + count.incrementAndGet());
-              thread.setDaemon(true);
-              return thread;
-            });
-    executor.setRemoveOnCancelPolicy(true);
-    executor.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
-    return executor;
-  }
-
-  // ----------------------------------------------------------------------------- starting,
-  // stopping
-
-  /**
-   * Lets a replica run from now on; returns at once. Idempotent for a group that is here already.
-   */
-  public void start(ReplicaSpec spec, StateMachineFactory factory) {
-    if (lifecycle.isClosed()) {
-      return;
+    scrubber = new Scrubber(context.disk(), hardState, RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())), settings.scrubIntervalMillis(), System::currentTimeMillis);
+    scrubLoop = new ControlLoop(context.executors(), "scrub", this::scrub);
+    if (settings.scrubBytesPerSecond() > 0) {
+      scrubLoop.start();
     }
+
+    // Pings carry the disk status. Send one as soon as it changes, so that leaders react quickly.
+    context.network().disks().setLocal(() -> diskSpace.level() != DiskSpace.Level.NORMAL, this::isDiskHung);
+    diskSpace.onChange(context.network()::pingNow);
+  }
+
+  /** Creates a scheduler that ignores tasks submitted during shutdown. */
+  private ScheduledExecutorService newBackgroundScheduler(String name, int threads) {
+    ScheduledThreadPoolExecutor scheduler = context.executors().newScheduler(name, threads);
+    scheduler.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    return scheduler;
+  }
+
+  /** Starts a replica asynchronously. Does nothing if its group has already been started. */
+  void start(ReplicaSpec spec, StateMachineFactory factory) {
     ReplicaSlot slot = new ReplicaSlot(spec, factory);
-    // One that was only shown as not started, and may start now, gives way.
-    ReplicaSlot kept =
-        slots.merge(spec.name(), slot, (old, fresh) -> old.factory == null ? fresh : old);
-    if (kept == slot) {
-      lifecycle.execute(() -> lifecycle.startNow(slot));
+    if (!closed && addSlot(slot)) {
+      transition(slot, State.STARTING, 0, () -> startReplica(slot));
     }
   }
 
-  /**
-   * Says which brokers have a replica of a group besides this one, or shall have one: whom a refill
-   * asks. Before the first start.
-   */
-  public void setReplicaLocator(Function<String, Collection<Integer>> brokersOfGroup) {
-    refills.ask(brokersOfGroup);
+  /** Adds a placeholder that reports why a replica is not started. */
+  void markNotStarted(ReplicaSpec spec, String reason) {
+    ReplicaSlot slot = new ReplicaSlot(spec, null);
+    slot.state = State.OFFLINE;
+    slot.reason = reason;
+    addSlot(slot);
   }
 
-  /** Shows a replica that must not run, with the reason. */
-  public void markNotStarted(ReplicaSpec spec, String reason) {
-    ReplicaSlot slot = new ReplicaSlot(spec, null);
-    slot.state = ReplicaSlot.State.NOT_STARTED;
-    slot.reason = reason;
-    ReplicaSlot previous = slots.putIfAbsent(spec.name(), slot);
-    if (previous != null && previous.factory == null) {
-      synchronized (previous) {
-        previous.reason = reason;
+  private boolean addSlot(ReplicaSlot slot) {
+    return slots.merge(slot.spec.name(), slot, (old, added) -> old.isPlaceholder() ? added : old) == slot;
+  }
+
+  /** Removes a placeholder, and returns whether there was one. */
+  boolean forgetNotStarted(String group) {
+    ReplicaSlot slot = slots.get(group);
+    return slot != null && slot.isPlaceholder() && slots.remove(group, slot);
+  }
+
+  /** Stops and removes a replica. Blocks until its files are closed. */
+  void stop(String group) {
+    ReplicaSlot slot = slots.get(group);
+    if (slot != null) {
+      stopAsync(slot).join();
+      slots.remove(group, slot);
+    }
+  }
+
+  /** Quarantines a stopped replica's files, so that it next starts as a new member of its group. */
+  void resetToJoining(ReplicaSpec spec, StateMachineFactory factory) throws IOException {
+    newRepair(spec, factory).discardLog(StoredHealth.STORED_JOINS, "joining the group; the log has not been copied yet");
+  }
+
+  /**
+   * Quarantines a replica's files and starts a resync. The caller must have verified that the other replicas have all committed entries. Blocks on disk I/O.
+   *
+   * @throws IOException if the replica is starting or offline, or a disk operation fails
+   */
+  public void rebuild(String group) throws IOException {
+    ReplicaSlot slot = slots.get(group);
+    if (slot == null) {
+      throw new IOException("the replica has been removed");
+    }
+    synchronized (slot) {
+      if (!EnumSet.of(State.RUNNING, State.BACKOFF, State.REPAIRING).contains(slot.state)) {
+        throw new IOException("a replica in state " + slot.state + " cannot be rebuilt");
+      }
+      String reason = "rebuilt by command";
+      markForRebuild(slot, reason);
+      closeFiles(slot);
+      try {
+        newRepair(slot.spec, slot.factory).discardLog(StoredHealth.STORED_NO_VOTE, reason);
+      } finally {
+        restartOrRepair(slot);
       }
     }
   }
 
-  /**
-   * Shows it no more.
-   *
-   * @return false if it is not one of {@link #markNotStarted}; it is left alone then
-   */
-  public boolean forgetNotStarted(String name) {
-    ReplicaSlot slot = slots.get(name);
-    return slot != null && slot.factory == null && slots.remove(name, slot);
-  }
-
-  /** Stops a replica and forgets it; done when its node has ended and its log is closed. */
-  public CompletableFuture<Void> stop(String name) {
-    ReplicaSlot slot = slots.get(name);
-    if (slot == null) {
-      return CompletableFuture.completedFuture(null);
-    }
-    return lifecycle.stop(slot).thenRun(() -> slots.remove(name, slot));
-  }
-
-  /**
-   * Starts a replica that must not vote with the log that it has: an operator says that the others
-   * are lost, so nobody can complete it. If entries inside the log cannot be read, it ends before
-   * them first. Nothing if it is not refilled now; to be called until it runs.
-   */
-  public void forceStart(String name) {
-    ReplicaSlot slot = slots.get(name);
-    if (slot != null && !lifecycle.isClosed()) {
-      byHand.startAsItIs(slot);
+  /** Persists the rebuild request. If that fails, a healthy replica stays healthy and running. */
+  private void markForRebuild(ReplicaSlot slot, String reason) throws IOException {
+    boolean wasHealthy = stateOf(slot).isHealthy();
+    try {
+      hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_NO_VOTE, reason);
+    } catch (IOException e) {
+      if (wasHealthy) {
+        // Otherwise the store would keep retrying, as it does for real faults.
+        hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_OK, "");
+      }
+      throw e;
     }
   }
 
-  /**
-   * Throws away what a replica has, which is set aside, and fills it again from the others. The
-   * caller has made sure that they have everything.
-   *
-   * @return done when the refill has begun; fails if nothing was done
-   */
-  public CompletableFuture<Void> rebuild(String name) {
-    ReplicaSlot slot = slots.get(name);
-    if (slot == null || slot.factory == null) {
-      return CompletableFuture.failedFuture(new IOException("there is no replica of " + name));
+  /** Ends a repair with the local log, for unsafe recovery. Repeat until the replica is running. */
+  public void forceStart(String group) {
+    ReplicaSlot slot = slots.get(group);
+    if (slot != null) {
+      transition(slot, State.REPAIRING, 0, () -> abandonPeers(slot));
     }
-    return byHand.rebuild(slot);
   }
 
-  /**
-   * Makes a replica that does not run one that joins its group: it votes only when it was filled
-   * from a leader. What it has is set aside, except its vote.
-   */
-  public void resetToJoining(ReplicaSpec spec, StateMachineFactory factory) throws IOException {
-    refills.joinAnew(spec, new ReplicaLogListener(context.hardState(), spec.groupId(), factory));
+  private void abandonPeers(ReplicaSlot slot) {
+    try {
+      slot.repair.proceedWithoutPeers();
+    } catch (IOException e) {
+      LOG.error("{}: failed to persist the accepted data loss", slot.spec.displayName(), e);
+    }
   }
 
-  // ------------------------------------------------------------------------------ memory of all
+  /** Starts fast elections, and restarts failed replicas early because their votes may be needed. */
+  public void brokerDown(int brokerId) {
+    fastElections.brokerDown(brokerId);
+    for (ReplicaSlot slot : slots.values()) {
+      if (slot.state == State.BACKOFF) {
+        transition(slot, State.BACKOFF, 0, () -> startReplica(slot));
+      }
+    }
+  }
 
-  /** Once a second is soon enough: what is too much now is still bounded per group. */
-  private void shareCatchUpMemory() {
+  /** Starts fast elections in groups that may have regained their quorum. */
+  public void brokerUp(int brokerId) {
+    fastElections.brokerUp(brokerId);
+  }
+
+  /** Runs an action under the slot's monitor after a delay, if the slot is then in state {@code from}. */
+  private void transition(ReplicaSlot slot, State from, long delayMillis, Runnable action) {
+    Runnable guarded = () -> {
+      synchronized (slot) {
+        if (slot.state == from) {
+          action.run();
+        }
+      }
+    };
+    if (!closed) {
+      transitions.schedule(guarded, delayMillis, TimeUnit.MILLISECONDS);
+    }
+  }
+
+  private void startReplica(ReplicaSlot slot) {
+    slot.state = State.STARTING;
+    try {
+      slot.replica = loadAndStart(slot);
+    } catch (ReplicaNotStartedException e) {
+      slot.reason = e.getMessage();
+      if (stateOf(slot).isHealthy()) {
+        LOG.error("{}: the replica cannot start: {}", slot.spec.displayName(), slot.reason);
+        slot.state = State.OFFLINE;
+      } else {
+        startRepair(slot);
+      }
+      return;
+    } catch (IOException | RuntimeException e) {
+      LOG.error("{}: the replica failed to start and will be retried", slot.spec.displayName(), e);
+      slot.reason = "failed to start: " + e;
+      backOff(slot);
+      return;
+    }
+    slot.powerLossHandled = true;
+    slot.startedNanos = System.nanoTime();
+    slot.unsynced = false;
+    slot.state = State.RUNNING;
+    flusher.started(slot.replica);
+    fastElections.started(slot.replica);
+  }
+
+  private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
+    var loader = new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted());
+    var listener = new ReplicaLogListener(hardState, slot.spec, slot.factory::segmentClosed);
+    ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
+    Consumer<String> onFailure = reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
+    try {
+      return Replica.start(context, slot.spec, files, slot.factory, onFailure);
+    } catch (CorruptLogException e) {
+      throw loader.corrupt(e);
+    }
+  }
+
+  private void replicaFailed(ReplicaSlot slot, String reason) {
+    PartitionLog log = slot.replica.log();
+    slot.reason = reason;
+    slot.recordUptime(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - slot.startedNanos));
+    closeFiles(slot);
+    // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
+    // be handled by truncating there. With other policies that could lose acknowledged entries.
+    // They truncate only after a failed fsync, and the replica must then resync.
+    boolean syncsBeforeAck = slot.spec.syncsBeforeAck();
+    if (syncsBeforeAck ? log.failed() : log.durabilityUnknown()) {
+      try {
+        hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
+        if (!syncsBeforeAck && stateOf(slot).isHealthy()) {
+          hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_SUSPECT, reason);
+        }
+      } catch (IOException e) {
+        // The store keeps the flag in memory, where ReplicaLoader will find it.
+        LOG.error("{}: failed to persist the fsync failure flag", slot.spec.displayName(), e);
+      }
+    }
+    restartOrRepair(slot);
+  }
+
+  private void restartOrRepair(ReplicaSlot slot) {
+    if (stateOf(slot).isHealthy()) {
+      backOff(slot);
+    } else {
+      startRepair(slot);
+    }
+  }
+
+  private void backOff(ReplicaSlot slot) {
+    slot.state = State.BACKOFF;
+    transition(slot, State.BACKOFF, slot.restartBackoff.nextMillis(), () -> startReplica(slot));
+  }
+
+  private void startRepair(ReplicaSlot slot) {
+    HardState state = stateOf(slot);
+    if (state.isJoining()) {
+      LOG.info("{}: copying the log to a new replica", slot.spec.displayName());
+    } else {
+      LOG.warn("{}: not voting until repaired: {}", slot.spec.displayName(), state.reason());
+    }
+    slot.reason = state.reason();
+    slot.powerLossHandled = true;
+    slot.repair = newRepair(slot.spec, slot.factory);
+    slot.state = State.REPAIRING;
+    scheduleRepair(slot, slot.repair, 0);
+  }
+
+  private RepairJob newRepair(ReplicaSpec spec, StateMachineFactory factory) {
+    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed);
+    var peers = new NetworkRepairPeers(new PeerClient(context.network()));
+    return new RepairJob(repairContext, spec, listener, peers);
+  }
+
+  private void scheduleRepair(ReplicaSlot slot, RepairJob job, long delayMillis) {
+    repairs.schedule(() -> attemptRepair(slot, job), delayMillis, TimeUnit.MILLISECONDS);
+  }
+
+  /** Runs without the slot's monitor, so that a long repair can be cancelled. */
+  private void attemptRepair(ReplicaSlot slot, RepairJob job) {
+    switch (job.attempt()) {
+      case DONE -> transition(slot, State.REPAIRING, 0, () -> repairCompleted(slot, job));
+      case CONTINUE -> scheduleRepair(slot, job, 0);
+      case WAIT -> scheduleRepair(slot, job, REPAIR_WAIT_MILLIS);
+      case FAILED -> scheduleRepair(slot, job, REPAIR_RETRY_MILLIS);
+      case ABORTED -> LOG.info("{}: repair aborted", slot.spec.displayName());
+    }
+  }
+
+  private void repairCompleted(ReplicaSlot slot, RepairJob job) {
+    if (slot.repair == job) { // A rebuild may have replaced the job.
+      slot.repair = null;
+      slot.lastRepairReason = slot.reason;
+      slot.reason = "starting";
+      slot.restartBackoff.reset();
+      startReplica(slot);
+    }
+  }
+
+  private CompletableFuture<Void> stopAsync(ReplicaSlot slot) {
+    return CompletableFuture.runAsync(() -> stopSlot(slot), transitions).whenComplete((done, failure) -> FatalErrorHandler.reportIfError(failure));
+  }
+
+  private void stopSlot(ReplicaSlot slot) {
+    synchronized (slot) {
+      slot.state = State.STOPPED;
+      slot.reason = "stopped";
+      Replica replica = slot.replica;
+      closeFiles(slot);
+      if (replica != null && !slot.unsynced) {
+        flusher.saveRecoveryPoints(List.of(replica));
+      }
+    }
+  }
+
+  /** Stops the repair or replica that has the slot's files open. */
+  private void closeFiles(ReplicaSlot slot) {
+    if (slot.repair != null) {
+      slot.repair.cancel();
+      slot.repair = null;
+    }
+    if (slot.replica != null) {
+      slot.replica.stop();
+      slot.unsynced = slot.replica.log().failed();
+      slot.replica = null;
+    }
+  }
+
+  private void resizeReplicationWindows() {
     List<Replica> led = allRunning().stream().filter(Replica::isLeader).toList();
     int followers = led.stream().mapToInt(each -> each.memberBrokers().size() - 1).max().orElse(0);
-    ReplicationWindow share =
-        ReplicationWindow.of(Runtime.getRuntime().maxMemory(), led.size(), Math.max(1, followers));
-    if (!share.equals(catchUpMemory)) {
-      LOG.debug("{} groups led, catching up with {}", led.size(), share);
-      catchUpMemory = share;
-    }
-    led.forEach(each -> each.setReplicationWindow(share));
+    ReplicationWindow window = ReplicationWindow.of(Runtime.getRuntime().maxMemory(), led.size(), Math.max(1, followers));
+    led.forEach(replica -> replica.setReplicationWindow(window));
   }
 
-  // ------------------------------------------------------------------------------------ elections
-
-  /** A broker seems dead: the groups that it led elect early. */
-  public void brokerDown(int brokerId) {
-    if (!lifecycle.isClosed()) {
-      fastElections.brokerDown(brokerId);
-      slots.values().forEach(lifecycle::hurry);
-    }
+  private long scrub() {
+    scrubber.scrubDueLogs(allRunning().stream().map(each -> new Scrubber.Target(each.spec(), each.log(), each::storageFailed)).toList());
+    return Math.min(SCRUB_CHECK_MILLIS, context.settings().scrubIntervalMillis());
   }
 
-  /** It was not, or is back. */
-  public void brokerUp(int brokerId) {
-    if (!lifecycle.isClosed()) {
-      fastElections.brokerUp(brokerId);
-    }
+  private HardState stateOf(ReplicaSlot slot) {
+    return hardState.state(slot.spec.groupId());
   }
 
-  private Collection<Replica> allRunning() {
+  private List<Replica> allRunning() {
     return slots.values().stream().map(slot -> slot.replica).filter(Objects::nonNull).toList();
   }
 
-  // --------------------------------------------------------------------------------------- status
-
-  /** Replicas that wait for a disk that does not answer. */
-  public List<Replica> withHungDisk() {
-    return allRunning().stream().filter(Replica::isDiskHung).toList();
+  /** Returns whether this broker has a replica of the Raft group, in any state. */
+  public boolean has(String group) {
+    return slots.containsKey(group);
   }
 
-  /** The running replica of a group, or null. */
-  public Replica running(String name) {
-    ReplicaSlot slot = slots.get(name);
+  /** Returns the running replica of a Raft group, or null. */
+  public Replica running(String group) {
+    ReplicaSlot slot = slots.get(group);
     return slot == null ? null : slot.replica;
   }
 
-  /** The log of a group as other brokers may copy it; null if it is not open. */
-  public ReplicaSource.Source source(String name) {
-    ReplicaSlot slot = slots.get(name);
-    if (slot == null) {
-      return null;
+  /** Returns the repair in progress for a Raft group, or null. */
+  public RepairJob repair(String group) {
+    ReplicaSlot slot = slots.get(group);
+    return slot == null ? null : slot.repair;
+  }
+
+  /** Returns the log that peers may copy from, or null if it is not open. */
+  public ReplicaSource.Source source(String group) {
+    Replica replica = running(group);
+    if (replica != null) {
+      return ReplicaSource.Source.ofRunning(replica);
     }
-    Replica replica = slot.replica;
-    return replica == null ? refills.source(name) : replica.asSource();
+    RepairJob repair = repair(group);
+    return repair == null ? null : repair.asSource();
   }
 
-  /** Replicas that wait for entries, for an operator who decides. */
-  public Refills refills() {
-    return refills;
+  public Scrubber scrubber() {
+    return scrubber;
   }
 
-  /** Bytes that the scrub has read since the start. */
-  public long scrubbedBytes() {
-    return scrubberOrNull == null ? 0 : scrubberOrNull.checkedBytes();
+  /** Returns whether any replica has been blocked on the disk for several seconds. */
+  public boolean isDiskHung() {
+    return allRunning().stream().anyMatch(Replica::isDiskHung);
   }
 
-  /** Segments in which the scrub has found damage since the start. */
-  public long scrubbedCorruptSegments() {
-    return scrubberOrNull == null ? 0 : scrubberOrNull.damagedSegments();
-  }
-
-  /** True if a replica of the group is here, in whatever state. */
-  public boolean has(String name) {
-    return slots.containsKey(name);
-  }
-
-  /**
-   * True if no replica is starting or waiting to be started again, and what was found out about
-   * them is stored.
-   */
+  /** Returns whether all replicas have been checked at startup and their faults are persisted. */
   public boolean allSettled() {
-    return slots.values().stream()
-            .noneMatch(
-                slot ->
-                    slot.state == ReplicaSlot.State.STARTING
-                        || slot.state == ReplicaSlot.State.WAITING)
-        && context.hardState().isSettled();
+    return slots.values().stream().map(slot -> slot.state).noneMatch(state -> state == State.STARTING || state == State.BACKOFF) && hardState.isSettled();
   }
 
   /**
-   * One replica as status shows it.
+   * The status of one replica.
    *
-   * @param running null if it does not run
-   * @param reason why it does not, empty if it does
-   * @param refill null if it is not refilled now
-   * @param refilledBecause why it was, since this broker started; empty if it was not
+   * @param running the replica, or null if it is not running
+   * @param reason why it is unhealthy or not running, or empty
+   * @param repair the repair in progress, or null
+   * @param lastRepairReason the reason for the last repair since the broker started, or empty
    */
-  public record View(
-      ReplicaSpec spec,
-      Replica running,
-      StoredHealth health,
-      String reason,
-      RefillProgress refill,
-      String refilledBecause) {}
+  public record View(ReplicaSpec spec, Replica running, StoredHealth health, String reason, RepairJob repair, String lastRepairReason) {}
 
   public List<View> views() {
-    List<View> views = new ArrayList<>();
-    for (ReplicaSlot slot : slots.values()) {
-      views.add(view(slot));
-    }
-    return views;
+    return slots.values().stream().map(this::view).toList();
   }
 
   private View view(ReplicaSlot slot) {
     Replica running = slot.replica;
-    HardState stored = context.hardState().state(slot.spec.groupId());
-    if (stored.health() != StoredHealth.STORED_OK) {
-      return new View(
-          slot.spec,
-          running,
-          stored.health(),
-          stored.reason(),
-          refills.progress(slot.spec.name()),
-          slot.refilledBecause);
+    HardState state = stateOf(slot);
+    if (!state.isHealthy()) {
+      return new View(slot.spec, running, state.health(), state.reason(), slot.repair, slot.lastRepairReason);
     }
-    StoredHealth health =
-        slot.factory == null ? StoredHealth.STORED_NO_VOTE : StoredHealth.STORED_OK;
-    return new View(
-        slot.spec, running, health, running == null ? slot.reason : "", null, slot.refilledBecause);
+    StoredHealth health = slot.isPlaceholder() ? StoredHealth.STORED_NO_VOTE : state.health();
+    String reason = running == null ? slot.reason : "";
+    return new View(slot.spec, running, health, reason, null, slot.lastRepairReason);
   }
 
-  /** Stops all replicas, several at once; returns when their logs are closed. */
+  /** Stops all replicas in parallel and waits until their logs are closed. */
   @Override
   public void close() {
-    lifecycle.close();
-    syncer.shutdown();
-    if (scrubberOrNull != null) {
-      scrubberOrNull.close();
-    }
+    closed = true;
+    syncs.shutdown();
+    repairs.shutdown();
+    scrubber.stop();
     fastElections.close();
-    List<CompletableFuture<Void>> stops = new ArrayList<>();
-    for (ReplicaSlot slot : slots.values()) {
-      stops.add(lifecycle.stop(slot));
-    }
-    stops.forEach(CompletableFuture::join);
-    refills.close();
-    starter.shutdown();
+    slots.values().stream().map(this::stopAsync).toList().forEach(CompletableFuture::join);
+    scrubLoop.close();
+    transitions.shutdown();
   }
 
-  /** After {@link #close}: false if the log of a replica may end in bytes that are not on disk. */
+  /** Returns whether {@link #close} left every log fully fsynced. */
   public boolean allSynced() {
     return slots.values().stream().noneMatch(slot -> slot.unsynced);
   }

@@ -1,4 +1,6 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.common.BrokerExecutors;
+import java.util.concurrent.ThreadPoolExecutor;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
@@ -60,7 +62,7 @@ public final class RetentionManager implements AutoCloseable {
   private final Map<String, String> failures = new ConcurrentHashMap<>();
 
   public RetentionManager(
-      int brokerId,
+      BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
       MetadataService metadata,
@@ -72,15 +74,8 @@ public final class RetentionManager implements AutoCloseable {
     this.times = times;
     this.diskLevel = diskLevel;
     this.thread =
-        new ScheduledThreadPoolExecutor(
-            1,
-            task -> {
-              Thread created = new Thread(task, "retention-" + brokerId);
-              created.setDaemon(true);
-              return created;
-            });
-    thread.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
-    thread.setRemoveOnCancelPolicy(true);
+        executors.newScheduler("retention", 1);
+thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
 
   public void start() {
@@ -89,27 +84,27 @@ public final class RetentionManager implements AutoCloseable {
         this::checkAll, times.checkMillis(), times.checkMillis(), TimeUnit.MILLISECONDS);
   }
 
-  private void checkAll() {
-    partitions.startedByGroup().forEach(this::checkPartition);
-    checkMetadata();
-  }
+private void checkAll() { replicas.views().forEach(view -> check(view.spec().name())); }
+
+private void check(String group) {
+Replica replica = replicas.running(group);
+if (replica == null) { return; }
+try {
+if (group.equals(MetadataGroup.NAME)) { checkMetadata(replica); } else { checkPartition(group, replica); }
+failures.remove(group);
+} catch (IOException | RuntimeException e) {
+if (!e.toString().equals(failures.put(group, e.toString()))) { LOG.warn("{}: retention check failed and will be retried", replica.name(), e); }
+}
+}
 
   /** Trims the metadata log, whose entire state is also in its checkpoints. */
-  private void checkMetadata() {
-    Replica replica = replicas.running(MetadataGroup.NAME);
-    if (replica == null) {
-      return;
-    }
-    try {
+  private void checkMetadata(Replica replica) throws IOException {
       boolean hasSpace = diskLevel.get() == DiskSpace.Level.NORMAL;
       replica.retainNewest(
           hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
           new DeleteDelay(times.deleteDelayMillis(), hasSpace ? METADATA_BYTES / 4 : 0),
           () -> wake(MetadataGroup.NAME));
-      failures.remove(MetadataGroup.NAME);
-    } catch (IOException | RuntimeException | Error e) {
-      failed(MetadataGroup.NAME, e);
-    }
+      
   }
 
   /** Schedules an immediate check of one Raft group. */
@@ -118,34 +113,14 @@ public final class RetentionManager implements AutoCloseable {
   }
 
   /** Schedules a check unless the group is already in {@code waiting}. */
-  private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
-    if (!waiting.add(group)) {
-      return;
-    }
-    try {
-      thread.schedule(
-          () -> {
-            waiting.remove(group);
-            ReplicaId id = partitions.idOf(group);
-            if (id != null) {
-              checkPartition(group, id);
-            } else if (group.equals(MetadataGroup.NAME)) {
-              checkMetadata();
-            }
-          },
-          delayMillis,
-          TimeUnit.MILLISECONDS);
-    } catch (RejectedExecutionException e) {
-      LOG.debug("Skipping the retention check of {} during shutdown", group, e);
-    }
-  }
+private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
+if (waiting.add(group)) { thread.schedule(() -> { waiting.remove(group); check(group); }, delayMillis, TimeUnit.MILLISECONDS); }
+}
 
-  private void checkPartition(String group, ReplicaId id) {
-    try {
-      Partition partition = partitions.byGroup(group);
-      Replica replica = replicas.running(group);
-      TopicEntry topic = metadata.state().topic(id.topicId());
-      if (partition == null || replica == null || topic == null) {
+  private void checkPartition(String group, Replica replica) throws IOException {
+Partition partition = partitions.byGroup(group);
+TopicEntry topic = metadata.state().topic(replica.spec().identity().topicId());
+if (partition == null || topic == null) {
         return;
       }
       if (stalledLeaders.shouldStepDown(
@@ -170,18 +145,10 @@ public final class RetentionManager implements AutoCloseable {
       if (dueMillis < times.checkMillis()) {
         scheduleCheck(due, group, dueMillis);
       }
-      failures.remove(group);
-    } catch (IOException | RuntimeException | Error e) {
-      failed(group, e);
-    }
+      
   }
 
-  private void failed(String group, Throwable cause) {
-    String reason = String.valueOf(cause.getMessage());
-    if (!reason.equals(failures.put(group, reason))) {
-      LOG.warn("{}: retention check failed and will be retried: {}", group, reason, cause);
-    }
-  }
+
 
   static DeleteDelay delayFor(
       TopicSettings settings, long deleteDelayMillis, DiskSpace.Level level) {
@@ -200,7 +167,7 @@ public final class RetentionManager implements AutoCloseable {
   /** Stops the thread, waiting up to ten seconds for a running check. */
   @Override
   public void close() {
-    partitions.onChange(group -> {});
+    
     thread.shutdown();
     try {
       if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {

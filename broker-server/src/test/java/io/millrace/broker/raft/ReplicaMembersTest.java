@@ -68,8 +68,7 @@ class ReplicaMembersTest {
 
   private ReplicaMembers members(PeerId... members) {
     ReplicaSpec spec =
-        new ReplicaSpec(
-            "g",
+        new ReplicaSpec("g", "g",
             "g",
             Path.of("g"),
             new LogIdentity("cluster-1", new UUID(7, 8), 0),

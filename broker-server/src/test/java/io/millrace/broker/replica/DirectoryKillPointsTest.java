@@ -1,4 +1,5 @@
 package io.millrace.broker.replica;
+import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -109,7 +110,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void check() throws Exception {
-      HardStateStore votes = HardStateStore.open(disk, open.raft(), 1);
+      HardStateStore votes = HardStateStore.open(disk, open.raft(), TestExecutors.of(1));
       votes.saveVote("g", 1, "");
       votes.close();
       stop();

@@ -36,11 +36,10 @@ class LocalRaftGroupsTest {
 
   /** Without the extra entry, a membership change in an idle group can stall forever. */
   @Test
-  void nudgeAppendsEntry() throws Exception {
+  void appendNoOpReachesThePartition() throws Exception {
     Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
     PartitionFactory machines =
-        new PartitionFactory(
-            ID,
+        new PartitionFactory(new RaftGroupId(ID.topicId(), ID.partition()), (group, log) -> new Partition(ID,
             PartitionSettings.of(1 << 20, 0),
             TestEnvironments.of(
                 new ClusterClock(),
@@ -48,8 +47,7 @@ class LocalRaftGroupsTest {
                 new PartitionCounters(),
                 what -> {
                   throw new AssertionError(what);
-                }),
-            new LeaderDirectory(1),
+                }), group, log), new LeaderDirectory(1),
             serving,
             () -> {});
     LocalRaftGroups groups =

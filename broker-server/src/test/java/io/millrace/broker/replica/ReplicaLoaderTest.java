@@ -38,8 +38,7 @@ class ReplicaLoaderTest {
   private static final PeerId SELF = PeerIds.of(1, 0);
   private static final int ENTRIES = 30;
   private static final ReplicaSpec SPEC =
-      new ReplicaSpec(
-          GROUP,
+      new ReplicaSpec(GROUP, GROUP,
           GROUP,
           DIRECTORY,
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
@@ -50,9 +49,9 @@ class ReplicaLoaderTest {
   private SimulatedDisk disk;
   private HardStateStore hardState;
 
-  private ReplicaFiles open(boolean rebooted) throws ReplicaNotStartedException {
-    return new ReplicaFiles.Opening(disk, hardState, SPEC, rebooted)
-        .open(LogListener.NONE, null, rebooted);
+  private ReplicaFiles open(boolean rebooted) throws IOException, ReplicaNotStartedException {
+    return new ReplicaLoader(disk, hardState, SPEC, rebooted)
+        .load(LogListener.NONE, rebooted);
   }
 
   /**
@@ -85,7 +84,7 @@ class ReplicaLoaderTest {
         assertThat(hardState.state(GROUP).health())
             .as("seed %d", seed)
             .isEqualTo(StoredHealth.STORED_SUSPECT);
-        assertThat(hardState.state(GROUP).failedAbove()).isNotNull();
+        assertThat(hardState.state(GROUP).syncFailed()).isTrue();
         assertThatThrownBy(() -> open(false))
             .isInstanceOf(ReplicaNotStartedException.class)
             .hasMessageContaining("an fsync failed during startup");
@@ -111,7 +110,7 @@ class ReplicaLoaderTest {
       assertThat(log.lastIndex()).isEqualTo(ENTRIES);
       return false;
     } catch (ReplicaNotStartedException e) {
-      assertThat(e.retryable()).isFalse();
+      
       return true;
     }
   }

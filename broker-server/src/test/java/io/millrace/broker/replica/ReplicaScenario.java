@@ -16,7 +16,6 @@ import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaFiles;
-import io.millrace.broker.raft.ReplicaLogListener;
 import io.millrace.broker.raft.ReplicaNotStartedException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaStateMachine;
@@ -73,8 +72,7 @@ final class ReplicaScenario implements KillPoints.Life {
   private final List<Step> steps;
   private final Random random;
   private final ReplicaSpec spec =
-      new ReplicaSpec(
-          GROUP,
+      new ReplicaSpec(GROUP, GROUP,
           GROUP,
           DIRECTORY,
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
@@ -133,31 +131,19 @@ final class ReplicaScenario implements KillPoints.Life {
   @Override
   public void start() throws Exception {
     hardState = SmallHardState.open(disk, RAFT);
-    open(null);
+    open();
     recoveredBoot = disk.bootId();
   }
 
-  private void open(RecoveryPoint failedAbove) throws ReplicaNotStartedException {
+  private void open() throws IOException, ReplicaNotStartedException {
     boolean bootChanged = !disk.bootId().equals(recoveredBoot);
     files =
-        new ReplicaFiles.Opening(disk, hardState, spec, bootChanged)
-            .open(
-                new ReplicaLogListener(hardState, GROUP, new TimeOnly()), failedAbove, bootChanged);
+        new ReplicaLoader(disk, hardState, spec, bootChanged)
+            .load(new ReplicaLogListener(hardState, spec, () -> {}), bootChanged);
     log = files.log();
   }
 
-  /** Provides only the callback that the log needs. */
-  private static final class TimeOnly implements StateMachineFactory {
-    @Override
-    public ReplicaStateMachine create(RaftGroup group, PartitionLog ofLog) {
-      throw new UnsupportedOperationException("this scenario runs no Raft node");
-    }
 
-    @Override
-    public void ended(ReplicaStateMachine stateMachine) {
-      throw new UnsupportedOperationException("this scenario runs no Raft node");
-    }
-  }
 
   @Override
   public void work() throws Exception {
@@ -294,9 +280,9 @@ final class ReplicaScenario implements KillPoints.Life {
     assertThat(log.failed()).isTrue();
     hardState.saveSyncFailure(GROUP, log.recoveryPoint());
     fsyncFailedJustNow = false;
-    RecoveryPoint failedAbove = log.recoveryPoint();
+    
     log.close();
-    open(failedAbove);
+    open();
     assertThat(log.lastIndex()).as("unsynced entries are truncated").isEqualTo(acknowledged);
   }
 
@@ -346,7 +332,7 @@ final class ReplicaScenario implements KillPoints.Life {
   private void checkHardState() {
     HardState state = hardState.state(GROUP);
     assertThat(state.health()).isEqualTo(StoredHealth.STORED_OK);
-    assertThat(state.failedAbove()).isNull();
+    assertThat(state.syncFailed()).isFalse();
     Vote found = new Vote(state.term(), state.votedFor());
     assertThat(found).as("term and vote never regress").isIn(vote, pendingVote);
     vote = found;

@@ -10,12 +10,12 @@ class ReplicaSlotTest {
   private final ReplicaSlot slot = new ReplicaSlot(null, null);
 
   @Test
-  void pausesGrowWithFailuresInARowAndBeginAnewAfterALongRun() {
-    assertThat(LongStream.generate(slot::nextPauseMillis).limit(8))
+  void backoffResetsOnlyAfterLongUptime() {
+    assertThat(LongStream.generate(slot.restartBackoff::nextMillis).limit(8))
         .containsExactly(500L, 1000L, 2000L, 4000L, 8000L, 16_000L, 30_000L, 30_000L);
-    slot.ran(5_000);
-    assertThat(slot.nextPauseMillis()).isEqualTo(30_000);
-    slot.ran(60_000);
-    assertThat(slot.nextPauseMillis()).isEqualTo(500);
+    slot.recordUptime(5_000);
+    assertThat(slot.restartBackoff.nextMillis()).isEqualTo(30_000);
+    slot.recordUptime(60_000);
+    assertThat(slot.restartBackoff.nextMillis()).isEqualTo(500);
   }
 }

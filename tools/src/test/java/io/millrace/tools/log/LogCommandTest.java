@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -21,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -252,7 +255,7 @@ class LogCommandTest {
     Path data = home.resolve("data");
     BrokerStorage.format(new LocalDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
-    try (HardStateStore votes = HardStateStore.open(new LocalDisk(), raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(new LocalDisk(), raft, new BrokerExecutors(1, new FatalErrorHandler(Assertions::fail)))) {
       votes.saveVote("meta-shop", 7, "b1:0:0");
       votes.saveVote("t-x-0", 3, "");
     }

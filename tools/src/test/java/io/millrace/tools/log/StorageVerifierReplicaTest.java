@@ -1,8 +1,8 @@
 package io.millrace.tools.log;
-
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.Throttler;
@@ -154,11 +154,11 @@ class StorageVerifierReplicaTest {
   @Test
   void theVotesKnowWhatWasSynced() throws IOException {
     Path raft = data.resolve("raft");
-    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(disk, raft, TestExecutors.of(1))) {
       votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(10, 1, 0)));
     }
     assertThat(verify().problems()).isEmpty();
-    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(disk, raft, TestExecutors.of(1))) {
       votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(12, 1, 0)));
     }
     finds(Severity.CORRUPTION, "entry 12 was synced, but the log ends at 10");
@@ -169,7 +169,7 @@ class StorageVerifierReplicaTest {
     Path raft = data.resolve("raft");
     Path b = raft.resolve(HardStateStore.FILE_B);
     byte[] before = Files.readAllBytes(b);
-    try (HardStateStore votes = HardStateStore.open(disk, raft, 1)) {
+    try (HardStateStore votes = HardStateStore.open(disk, raft, TestExecutors.of(1))) {
       votes.saveVote("g", 3, "b1:0:0");
     }
     byte[] after = Files.readAllBytes(b);

@@ -125,16 +125,7 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
                     : new Result(true, ""));
   }
 
-  /** Queries the state of another broker's replica. */
-  public CompletableFuture<ReplicaStateResponse> replicaState(int brokerId, String group) {
-    return request(
-        brokerId,
-        ApiKind.REPLICA_STATE,
-        ReplicaStateRequest.newBuilder().setGroup(group).build(),
-        null,
-        ReplicaStateResponse.parser(),
-        STATE_TIMEOUT_MILLIS);
-  }
+
 
   private <M extends Message> CompletableFuture<M> request(
       int brokerId, ApiKind kind, Message header, ByteBuf payload, Parser<M> parser, long timeout) {

@@ -1,4 +1,5 @@
 package io.millrace.broker.raft.storage;
+import io.millrace.broker.log.RecoveryPoint;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.io.Disk;
@@ -33,7 +34,7 @@ public final class CheckpointStore {
   private static final int MAGIC = 0x4D524350;
   public static final short FORMAT_VERSION = 1;
   public static final int NO_FORMAT = FileHeader.NONE;
-  private static final int HEADER_BYTES = 16;
+  
   private static final String[] NAMES = {"checkpoint.0", "checkpoint.1"};
   private static final String TEMPORARY = "checkpoint.tmp";
   private static final String QUARANTINE_SUFFIX = ".aside-";
@@ -63,7 +64,7 @@ public final class CheckpointStore {
     long newest = -1;
     for (int generation = 0; generation < NAMES.length; generation++) {
       Path path = directory.resolve(NAMES[generation]);
-      Checkpoint checkpoint = disk.exists(path) ? store.read(path) : null;
+      Checkpoint checkpoint = store.read(path);
       if (checkpoint != null) {
         store.valid.add(checkpoint);
         store.indexes[generation] = checkpoint.getIndex();
@@ -87,40 +88,16 @@ public final class CheckpointStore {
     return FileHeader.read(disk, path, MAGIC);
   }
 
-  private Checkpoint read(Path path) throws IOException {
-    ByteBuffer all;
-    try (DiskFile file = disk.open(path, false)) {
-      all = ByteBuffer.allocate(Math.toIntExact(file.size()));
-      file.readFully(all, 0); // A file that became shorter fails the check of its length.
-    }
-    all.flip();
-    int version = FileHeader.parse(all, MAGIC);
-    if (version == NO_FORMAT || version == FORMAT_VERSION && all.remaining() < HEADER_BYTES) {
-      corruptFiles.add(new CorruptFile(path, "it has no checkpoint header"));
-      return null;
-    }
-    if (version != FORMAT_VERSION) {
-      throw FileHeader.unknownVersion(path, version, FORMAT_VERSION);
-    }
-    int length = all.getInt(8);
-    if (length != all.remaining() - HEADER_BYTES) {
-      corruptFiles.add(
-          new CorruptFile(
-              path, "it holds " + (all.remaining() - HEADER_BYTES) + " of " + length + " bytes"));
-      return null;
-    }
-    ByteBuffer payload = all.slice(HEADER_BYTES, length);
-    if (crc(payload) != all.getInt(12)) {
-      corruptFiles.add(new CorruptFile(path, "its CRC does not match"));
-      return null;
-    }
-    try {
-      return Checkpoint.parseFrom(payload);
-    } catch (InvalidProtocolBufferException e) {
-      corruptFiles.add(new CorruptFile(path, "its content cannot be read: " + e.getMessage()));
-      return null;
-    }
-  }
+/** Returns the checkpoint in a file, or null if the file is missing or corrupt. */
+private Checkpoint read(Path path) throws IOException {
+ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, FORMAT_VERSION);
+Checkpoint checkpoint = body == null ? null : ChecksummedRecord.read(body, Checkpoint.parser());
+if (checkpoint != null && !body.hasRemaining()) { return checkpoint; }
+if (disk.exists(path)) {
+corruptFiles.add(new CorruptFile(path, body == null ? "invalid header" : "length or CRC does not match"));
+}
+return null;
+}
 
   /** Returns the valid checkpoints found by {@link #open}, newest first. */
   public List<Checkpoint> checkpoints() {
@@ -136,7 +113,13 @@ public final class CheckpointStore {
     return Math.max(indexes[0], indexes[1]);
   }
 
-  /** Returns the highest index that both generations cover. */
+  /** Returns the log's last fsynced position (which may be null), advanced to the newest checkpoint if that is later. The log is always fsynced before a checkpoint is written. */
+public RecoveryPoint durablePoint(RecoveryPoint lastSynced) {
+long index = newestIndex();
+return lastSynced != null && lastSynced.index() >= index ? lastSynced : new RecoveryPoint(index, 0, 0);
+}
+
+/** Returns the highest index that both generations cover. */
   public synchronized long oldestIndex() {
     return Math.min(indexes[0], indexes[1]);
   }
@@ -148,14 +131,8 @@ public final class CheckpointStore {
    */
   public synchronized void copyNewest() throws IOException {
     Path newest = directory.resolve(NAMES[1 - nextGeneration]);
-    int knownCorrupt = corruptFiles.size();
-    Checkpoint checkpoint = disk.exists(newest) ? read(newest) : null;
-    if (checkpoint == null) {
-      String reason =
-          corruptFiles.size() > knownCorrupt
-              ? corruptFiles.get(knownCorrupt).reason()
-              : "it is missing";
-      throw new IOException(newest + " cannot be read back: " + reason);
+    Checkpoint checkpoint = read(newest);
+if (checkpoint == null) { throw new IOException(newest + " is missing or corrupt");
     }
     write(checkpoint);
   }
@@ -167,7 +144,7 @@ public final class CheckpointStore {
   public synchronized void quarantineAbove(long index) throws IOException {
     for (int generation = 0; generation < NAMES.length; generation++) {
       Path path = directory.resolve(NAMES[generation]);
-      Checkpoint checkpoint = disk.exists(path) ? read(path) : null;
+      Checkpoint checkpoint = read(path);
       if (disk.exists(path) && (checkpoint == null || checkpoint.getIndex() > index)) {
         disk.rename(path, quarantinePath(NAMES[generation]));
         disk.syncDirectory(directory);
@@ -188,10 +165,10 @@ public final class CheckpointStore {
   }
 
   public synchronized void write(Checkpoint checkpoint) throws IOException {
-    byte[] payload = checkpoint.toByteArray();
-    ByteBuffer out = ByteBuffer.allocate(HEADER_BYTES + payload.length);
-    FileHeader.put(out, MAGIC, FORMAT_VERSION);
-    out.putInt(payload.length).putInt(crc(ByteBuffer.wrap(payload))).put(payload).flip();
+    ByteBuffer out = ByteBuffer.allocate(FileHeader.BYTES + ChecksummedRecord.sizeOf(checkpoint));
+FileHeader.put(out, MAGIC, FORMAT_VERSION);
+ChecksummedRecord.put(out, checkpoint);
+out.flip();
     Path temporary = directory.resolve(TEMPORARY);
     try (DiskFile file = disk.open(temporary, true)) {
       file.truncate(0);
@@ -204,7 +181,5 @@ public final class CheckpointStore {
     nextGeneration = 1 - nextGeneration;
   }
 
-  private static int crc(ByteBuffer payload) {
-    return Crc32c.of(payload, payload.position(), payload.remaining());
-  }
+
 }

@@ -37,9 +37,7 @@ public final class ConfigurationHistory {
     byIndex.tailMap(lastIndexKept, false).clear();
   }
 
-  synchronized void clear() {
-    byIndex.clear();
-  }
+
 
   /** Drops entries before {@code firstIndex}, except the one still in effect there. */
   public synchronized void truncatePrefix(long firstIndex) {
@@ -64,9 +62,7 @@ public final class ConfigurationHistory {
     return new ArrayList<>(byIndex.headMap(index, true).values());
   }
 
-  synchronized List<ConfigurationAt> after(long index) {
-    return new ArrayList<>(byIndex.tailMap(index, false).values());
-  }
+
 
   /** Returns the latest configuration, or null if there is none. */
   public synchronized ConfigurationAt newest() {

@@ -55,13 +55,23 @@ final class FileHeader {
     }
   }
 
-  static IOException unknownVersion(Path path, int stored, int known) {
-    return new IOException(
-        path
-            + " has format version "
-            + stored
-            + ", but this broker supports version "
-            + known
-            + "; use the newer broker that wrote it");
-  }
+/**
+ * Reads a whole file into a buffer that is positioned after the header.
+ *
+ * @return null if the file is missing or its header is invalid
+ * @throws IOException if the read fails or the file has a different format version
+ */
+static ByteBuffer readBody(Disk disk, Path path, int magic, int version) throws IOException {
+if (!disk.exists(path)) { return null; }
+ByteBuffer all;
+try (DiskFile file = disk.open(path, false)) {
+all = ByteBuffer.allocate(Math.toIntExact(file.size()));
+file.readFully(all, 0);
+}
+int stored = parse(all.flip(), magic);
+if (stored != NONE && stored != version) {
+throw new IOException(path + " has format version " + stored + "; use the newer broker that wrote it");
+}
+return stored == NONE ? null : all.position(BYTES);
+}
 }

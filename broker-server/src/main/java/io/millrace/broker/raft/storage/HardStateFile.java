@@ -27,18 +27,18 @@ public final class HardStateFile implements AutoCloseable {
   static final int MAGIC = 0x4D52564A;
   static final short VERSION = 1;
   static final int FILE_HEADER_BYTES = FileHeader.BYTES;
-  static final int RECORD_HEADER_BYTES = 8;
+  static final int RECORD_HEADER_BYTES = ChecksummedRecord.HEADER_BYTES;
   static final int PREALLOCATED_BYTES = 1024 * 1024;
-  private static final int MAX_RECORD_BYTES = 64 * 1024;
+  
 
   /**
-   * What a read found.
-   *
-   * @param records the valid records from the start on
-   * @param end position after the last of them
-   * @param clean false: something that is no valid record follows, torn by a crash or damaged
-   * @param readable false: the file is missing, or its header is not ours
-   */
+   * The result of reading one copy.
+ *
+ * @param records the leading valid records
+ * @param end the position after the last valid record
+ * @param clean whether only zeros follow that position
+ * @param readable whether the file exists and has a valid header
+ */
   public record Content(List<GroupRecord> records, long end, boolean clean, boolean readable) {
     static final Content UNREADABLE = new Content(List.of(), 0, false, false);
 
@@ -110,57 +110,22 @@ public final class HardStateFile implements AutoCloseable {
    * @throws IOException if the read fails or the file has a newer format
    */
   public static Content read(Disk disk, Path path) throws IOException {
-    if (!disk.exists(path)) {
-      return Content.UNREADABLE;
-    }
-    try (DiskFile file = disk.open(path, false)) {
-      ByteBuffer all = ByteBuffer.allocate(Math.toIntExact(file.size()));
-      file.readFully(all, 0);
-      all.flip();
-      return parse(path, all);
-    }
+    ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, VERSION);
+if (body == null) { return Content.UNREADABLE; }
+List<GroupRecord> records = new ArrayList<>();
+while (true) {
+int end = body.position();
+GroupRecord record = ChecksummedRecord.read(body, GroupRecord.parser());
+if (record == null || (!records.isEmpty() && record.getSequence() != records.get(0).getSequence() + records.size())) {
+return new Content(records, end, onlyZeros(body, end), true);
+}
+records.add(record);
+}
   }
 
-  private static Content parse(Path path, ByteBuffer all) throws IOException {
-    int version = FileHeader.parse(all, MAGIC);
-    if (version == FileHeader.NONE) {
-      return Content.UNREADABLE;
-    }
-    if (version != VERSION) {
-      throw FileHeader.unknownVersion(path, version, VERSION);
-    }
-    List<GroupRecord> records = new ArrayList<>();
-    int at = FILE_HEADER_BYTES;
-    while (at + RECORD_HEADER_BYTES <= all.limit()) {
-      GroupRecord record = recordAt(all, at);
-      if (record == null
-          || (!records.isEmpty()
-              && record.getSequence() != records.get(records.size() - 1).getSequence() + 1)) {
-        break;
-      }
-      records.add(record);
-      at += RECORD_HEADER_BYTES + all.getInt(at);
-    }
-    return new Content(records, at, onlyZeros(all, at), true);
-  }
 
-  private static GroupRecord recordAt(ByteBuffer all, int at) {
-    int length = all.getInt(at);
-    if (length <= 0
-        || length > MAX_RECORD_BYTES
-        || at + RECORD_HEADER_BYTES + length > all.limit()) {
-      return null;
-    }
-    ByteBuffer payload = all.slice(at + RECORD_HEADER_BYTES, length);
-    if (crc(payload) != all.getInt(at + 4)) {
-      return null;
-    }
-    try {
-      return GroupRecord.parseFrom(payload);
-    } catch (InvalidProtocolBufferException e) {
-      return null; // Counts as damage: the caller compares the two copies.
-    }
-  }
+
+
 
   private static boolean onlyZeros(ByteBuffer all, int from) {
     for (int i = from; i < all.limit(); i++) {
@@ -172,21 +137,12 @@ public final class HardStateFile implements AutoCloseable {
   }
 
   static ByteBuffer encode(List<GroupRecord> records) {
-    int bytes = 0;
-    for (GroupRecord record : records) {
-      bytes += RECORD_HEADER_BYTES + record.getSerializedSize();
-    }
-    ByteBuffer out = ByteBuffer.allocate(bytes);
-    for (GroupRecord record : records) {
-      byte[] payload = record.toByteArray();
-      out.putInt(payload.length).putInt(crc(ByteBuffer.wrap(payload))).put(payload);
-    }
-    return out.flip();
+    ByteBuffer out = ByteBuffer.allocate(records.stream().mapToInt(ChecksummedRecord::sizeOf).sum());
+records.forEach(record -> ChecksummedRecord.put(out, record));
+return out.flip();
   }
 
-  private static int crc(ByteBuffer payload) {
-    return Crc32c.of(payload, payload.position(), payload.remaining());
-  }
+
 
   boolean hasSpaceFor(int bytes) {
     return end + bytes <= size;

@@ -1,4 +1,8 @@
 package io.millrace.broker.raft.storage;
+import java.util.function.BooleanSupplier;
+import io.millrace.broker.common.BrokerExecutors;
+import java.util.function.Consumer;
+import io.millrace.broker.log.PartitionLog;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.RecoveryPoint;
@@ -53,10 +57,13 @@ public final class HardStateStore implements AutoCloseable {
   private final Disk disk;
   private final Path directory;
   private final int fileBytes;
-  private final Map<String, HardState> states =
-      new HashMap<>(); // Includes queued updates. Guarded by this.
-  private final Map<String, GroupRecord> written =
-      new HashMap<>(); // Durable state. Writer thread only.
+  
+/** The current state of each group, including queued updates. Guarded by this. */
+private final Map<String, GroupRecord> states = new HashMap<>();
+
+/** The durable state of each group. Writer thread only. */
+private final Map<String, GroupRecord> written = new HashMap<>();
+
   private final List<Change> queue = new ArrayList<>(); // Guarded by this.
 
   /** Groups with a fault that is not yet persisted. Guarded by this. */
@@ -70,12 +77,11 @@ public final class HardStateStore implements AutoCloseable {
   private String lastError = ""; // Writer thread only.
   private boolean closed; // Guarded by this.
 
-  private HardStateStore(Disk disk, Path directory, int fileBytes, String threadName) {
+  private HardStateStore(Disk disk, Path directory, int fileBytes, BrokerExecutors executors) {
     this.disk = disk;
     this.directory = directory;
     this.fileBytes = fileBytes;
-    this.writer = new Thread(this::writeLoop, threadName);
-    this.writer.setDaemon(true);
+    this.writer = executors.newThread("hard-state", this::writeLoop);
   }
 
   /** Creates an empty store in a newly formatted directory. */
@@ -94,14 +100,14 @@ public final class HardStateStore implements AutoCloseable {
    *
    * @throws HardStateLostException if both copies are missing or corrupt
    */
-  public static HardStateStore open(Disk disk, Path directory, int brokerId) throws IOException {
-    return open(disk, directory, brokerId, HardStateFile.PREALLOCATED_BYTES);
+  public static HardStateStore open(Disk disk, Path directory, BrokerExecutors executors) throws IOException {
+    return open(disk, directory, executors, HardStateFile.PREALLOCATED_BYTES);
   }
 
   /** Opens the store with a custom preallocation size, so that tests can force compaction. */
-  static HardStateStore open(Disk disk, Path directory, int brokerId, int fileBytes)
+  static HardStateStore open(Disk disk, Path directory, BrokerExecutors executors, int fileBytes)
       throws IOException {
-    HardStateStore store = new HardStateStore(disk, directory, fileBytes, "votes-" + brokerId);
+    HardStateStore store = new HardStateStore(disk, directory, fileBytes, executors);
     store.load();
     store.writer.start();
     return store;
@@ -126,39 +132,20 @@ public final class HardStateStore implements AutoCloseable {
               + " are missing or corrupt, so this broker's replicas could vote twice and"
               + " must not start");
     }
-    // A copy with an unclean end has lost at least its last record; the clean one is complete,
-    // except that a clean b can be one write behind a clean a.
-    HardStateFile.Content best =
-        !contentA.clean()
-            ? contentB
-            : !contentB.clean() || contentA.lastSequence() >= contentB.lastSequence()
-                ? contentA
-                : contentB;
-    for (GroupRecord record : best.records()) {
-      sequence = record.getSequence();
-      if (record.getRemoved()) {
-        written.remove(record.getGroup());
-        states.remove(record.getGroup());
-      } else {
-        written.put(record.getGroup(), record);
-        states.put(record.getGroup(), toState(record));
-      }
-    }
-    if (contentA.clean()
-        && contentB.clean()
+    // A clean copy has every acknowledged update. If both are clean, either may be one write ahead.
+boolean useA = contentA.clean() && (!contentB.clean() || contentA.lastSequence() >= contentB.lastSequence());
+HardStateFile.Content best = useA ? contentA : contentB;
+best.records().forEach(record -> apply(record, written));
+states.putAll(written);
+sequence = best.lastSequence();
+if (contentA.clean() && contentB.clean()
         && contentA.end() == contentB.end()
         && contentA.lastSequence() == contentB.lastSequence()) {
       a = HardStateFile.open(disk, pathA, contentA);
       b = HardStateFile.open(disk, pathB, contentB);
     } else {
-      LOG.warn(
-          "Hard state copies differ ({} and {} bytes, {} and {}); rebuilding both from"
-              + " the newest intact copy",
-          contentA.end(),
-          contentB.end(),
-          contentA.clean() ? "whole" : "torn or corrupt",
-          contentB.clean() ? "whole" : "torn or corrupt");
-      repair(best, best == contentA);
+      LOG.warn("Hard state copies differ; rebuilding both from {}", useA ? pathA : pathB);
+repair(best, useA);
     }
   }
 
@@ -179,7 +166,7 @@ public final class HardStateStore implements AutoCloseable {
 
   /** Returns a Raft group's state, or {@link HardState#NEW} if the group is unknown. */
   public synchronized HardState state(String group) {
-    return states.getOrDefault(group, HardState.NEW);
+    return states.containsKey(group) ? new HardState(states.get(group)) : HardState.NEW;
   }
 
   /** Returns whether all known faults have been persisted. */
@@ -192,16 +179,20 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   public void saveVote(String group, long term, String votedFor) throws IOException {
-    await(change(group, state -> state.withVote(term, votedFor)));
+    await(change(group, record -> record.setTerm(term).setVotedFor(votedFor)));
   }
 
-  public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
-    await(change(group, state -> state.withHealth(health, reason)));
-  }
+/** Sets the health. Becoming healthy also revokes any permission to lose data. */
+public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
+await(change(group, record -> {
+record.setHealth(health).setReason(reason).clearDamagedIndex();
+if (health == StoredHealth.STORED_OK) { record.clearLossPermittedFrom(); }
+}));
+}
 
   /** Records that the log entry at {@code index} is unreadable. */
   public void saveCorruption(String group, long index, String reason) throws IOException {
-    await(change(group, state -> state.withCorruption(index, reason)));
+    await(change(group, record -> record.setHealth(StoredHealth.STORED_DAMAGED).setDamagedIndex(index).setReason(reason)));
   }
 
   /** Saves the recovery points of several logs together. */
@@ -219,7 +210,7 @@ public final class HardStateStore implements AutoCloseable {
       throws IOException {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     for (String group : groups) {
-      all.add(change(group, state -> state.withRecoveryPoint(pointOf.apply(group))));
+      all.add(change(group, record -> setRecoveryPoint(record, pointOf.apply(group))));
     }
     for (CompletableFuture<Void> one : all) {
       await(one);
@@ -232,48 +223,57 @@ public final class HardStateStore implements AutoCloseable {
    */
   public void saveSyncFailure(String group, RecoveryPoint point) throws IOException {
     await(
-        change(group, state -> state.withRecoveryPoint(point).withSyncFailedAfter(point.index())));
+        change(group, record -> {
+HardState state = state(group);
+if (!state.syncFailed() || point.index() < state.syncFailedAfter()) {
+setRecoveryPoint(record.setSyncFailedBehind(point.index() + 1), point);
+}
+}));
   }
 
-  /** Clears the fsync failure after the log has been durably truncated. */
-  public void clearSyncFailure(String group) throws IOException {
-    if (state(group).failedAbove() != null) {
-      await(change(group, state -> state.withSyncFailedAfter(HardState.NO_FAILURE)));
-    }
-  }
+/** Truncates the entries affected by a recorded fsync failure, if any, then clears the failure. */
+public void truncateAfterSyncFailure(String group, PartitionLog log) throws IOException {
+HardState state = state(group);
+if (state.syncFailed()) {
+long lastKept = Math.max(state.syncFailedAfter(), log.firstIndex() - 1);
+if (lastKept < log.lastIndex()) {
+LOG.warn("Truncating {} to index {} after a failed write", log.directory(), lastKept);
+log.truncateSuffix(lastKept);
+}
+clearSyncFailure(group);
+}
+}
+
+void clearSyncFailure(String group) throws IOException {
+await(change(group, GroupRecord.Builder::clearSyncFailedBehind));
+}
+
+/** Saves the scrubber's position, unless the replica has been removed. See {@link HardState}. */
+public void saveScrubProgress(String group, long segment, long lastScrubMillis) throws IOException {
+await(changeIf(() -> contains(group), group, record -> record.setScrubbedSegment(segment).setLastScrubMillis(lastScrubMillis)));
+}
 
   /**
    * Records that an operator accepts the loss of unrecoverable records from an offset on. Has no
    * effect on a healthy replica.
    */
-  public void savePermittedLoss(String group, long fromOffset) throws IOException {
-    CompletableFuture<Void> durable;
-    synchronized (this) {
-      if (state(group).health() == StoredHealth.STORED_OK) {
-        return;
-      }
-      durable = change(group, state -> state.withLossPermittedFrom(fromOffset));
-    }
-    await(durable);
-  }
+public void savePermittedLoss(String group, long fromOffset) throws IOException {
+await(changeIf(() -> !state(group).isHealthy(), group, record -> record.setLossPermittedFrom(fromOffset + 1)));
+}
 
   /** Deletes the state of a replica that has been permanently removed from this broker. */
-  public void remove(String group) throws IOException {
-    CompletableFuture<Void> durable;
-    synchronized (this) {
-      states.remove(group);
-      durable = enqueue(GroupRecord.newBuilder().setGroup(group).setRemoved(true));
-    }
-    await(durable);
-  }
+public void remove(String group) throws IOException {
+await(change(group, record -> record.clear().setRemoved(true)));
+}
 
-  private synchronized CompletableFuture<Void> change(String group, UnaryOperator<HardState> step) {
-    HardState state = step.apply(state(group));
-    states.put(group, state);
-    return enqueue(toRecord(group, state));
-  }
+private synchronized CompletableFuture<Void> changeIf(BooleanSupplier condition, String group, Consumer<GroupRecord.Builder> update) {
+return condition.getAsBoolean() ? change(group, update) : CompletableFuture.completedFuture(null);
+}
 
-  private CompletableFuture<Void> enqueue(GroupRecord.Builder record) {
+  private synchronized CompletableFuture<Void> change(String group, Consumer<GroupRecord.Builder> update) {
+GroupRecord.Builder record = state(group).record().toBuilder();
+update.accept(record);
+apply(record.setGroup(group).build(), states);
     CompletableFuture<Void> durable = new CompletableFuture<>();
     if (closed) {
       durable.completeExceptionally(new IOException("the hard state store is closed"));
@@ -293,43 +293,55 @@ public final class HardStateStore implements AutoCloseable {
     }
   }
 
-  private void writeLoop() {
-    List<Change> batch = new ArrayList<>();
-    boolean last = false;
-    while (!last) {
-      synchronized (this) {
-        while (queue.isEmpty() && !closed) {
-          try {
-            boolean retryDue = needsRewrite || !dirtyGroups.isEmpty();
-            wait(retryDue ? RETRY_MILLIS : 0);
-            if (retryDue) {
-              break;
-            }
-          } catch (InterruptedException e) {
-            closed = true;
-          }
-        }
-        last = closed; // A closed store accepts no more updates.
-        for (String group : dirtyGroups) {
-          batch.add(new Change(toRecord(group, state(group)), new CompletableFuture<>()));
-        }
-        batch.addAll(queue);
-        queue.clear();
-      }
-      try {
-        if (!batch.isEmpty() || needsRewrite) {
-          write(batch);
-        }
-        synchronized (this) {
-          dirtyGroups.clear();
-        }
-        batch.forEach(change -> change.durable().complete(null));
-      } catch (IOException | RuntimeException | Error e) {
-        reject(batch, e);
-      }
-      batch.clear();
-    }
-  }
+private void writeLoop() {
+List<Change> batch = new ArrayList<>();
+try {
+boolean open = true;
+while (open) {
+open = takeBatch(batch);
+commit(batch);
+batch.clear();
+}
+} catch (InterruptedException e) {
+Thread.currentThread().interrupt();
+} finally {
+// After a fatal error, release the waiting threads so that the broker can stop.
+synchronized (this) {
+closed = true;
+reject(batch, new IOException("the hard state store is closed"));
+}
+}
+}
+
+/** Waits for updates or a due retry. Returns false if this is the last batch. */
+private synchronized boolean takeBatch(List<Change> batch) throws InterruptedException {
+boolean retryDue = false;
+while (queue.isEmpty() && !closed && !retryDue) {
+retryDue = needsRewrite || !dirtyGroups.isEmpty();
+wait(retryDue ? RETRY_MILLIS : 0);
+}
+dirtyGroups.retainAll(states.keySet());
+for (String group : dirtyGroups) {
+batch.add(new Change(states.get(group).toBuilder(), new CompletableFuture<>()));
+}
+batch.addAll(queue);
+queue.clear();
+return !closed;
+}
+
+private void commit(List<Change> batch) {
+try {
+if (!batch.isEmpty() || needsRewrite) { write(batch); }
+synchronized (this) { dirtyGroups.clear(); }
+batch.forEach(change -> change.durable().complete(null));
+} catch (IOException | RuntimeException e) {
+if (!e.toString().equals(lastError)) {
+lastError = e.toString();
+LOG.error("Failed to persist Raft hard state: {}", lastError);
+}
+reject(batch, e);
+}
+}
 
   private void write(List<Change> batch) throws IOException {
     List<GroupRecord> records = new ArrayList<>(batch.size());
@@ -337,11 +349,7 @@ public final class HardStateStore implements AutoCloseable {
     for (Change change : batch) {
       GroupRecord record = change.record().setSequence(sequence + records.size() + 1).build();
       records.add(record);
-      if (record.getRemoved()) {
-        all.remove(record.getGroup());
-      } else {
-        all.put(record.getGroup(), record);
-      }
+      apply(record, all);
     }
     ByteBuffer encoded = HardStateFile.encode(records);
     if (!needsRewrite && a.hasSpaceFor(encoded.remaining()) && b.hasSpaceFor(encoded.remaining())) {
@@ -368,31 +376,33 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   /** Fails and rolls back the batch and all queued updates, which may depend on it. */
-  private synchronized void reject(List<Change> batch, Throwable cause) {
-    if (!String.valueOf(cause.getMessage()).equals(lastError)) {
-      lastError = String.valueOf(cause.getMessage());
-      LOG.error("Failed to persist Raft hard state: {}", lastError);
-    }
-    List<Change> rejected = new ArrayList<>(batch);
-    rejected.addAll(queue);
-    queue.clear();
-    for (Change change : rejected) {
-      String group = change.record().getGroup();
-      GroupRecord stored = written.get(group);
-      HardState present = states.remove(group);
-      if (stored != null) {
-        HardState before = toState(stored);
-        HardState now = present == null ? before : before.withFaultsOf(present);
-        states.put(group, now);
-        if (now.equals(before)) {
-          dirtyGroups.remove(group);
-        } else {
-          dirtyGroups.add(group);
-        }
-      }
-    }
-    rejected.forEach(change -> change.durable().completeExceptionally(cause));
-  }
+private synchronized void reject(List<Change> batch, Exception cause) {
+batch.addAll(queue);
+queue.clear();
+for (Change change : batch) {
+String group = change.record().getGroup();
+GroupRecord stored = written.get(group);
+GroupRecord rejected = states.remove(group);
+dirtyGroups.remove(group);
+if (stored != null) {
+GroupRecord rolledBack = rejected == null ? stored : withFaults(stored, rejected);
+states.put(group, rolledBack);
+if (!rolledBack.equals(stored)) { dirtyGroups.add(group); }
+}
+}
+batch.forEach(change -> change.durable().completeExceptionally(cause));
+}
+
+private static GroupRecord withFaults(GroupRecord stored, GroupRecord rejected) {
+GroupRecord.Builder result = stored.toBuilder();
+if (rejected.getHealth() != StoredHealth.STORED_OK) {
+result.setHealth(rejected.getHealth()).setReason(rejected.getReason()).setDamagedIndex(rejected.getDamagedIndex());
+}
+if (rejected.getSyncFailedBehind() != 0) {
+result.setSyncFailedBehind(rejected.getSyncFailedBehind()).setMarkIndex(rejected.getMarkIndex()).setMarkSegment(rejected.getMarkSegment()).setMarkPosition(rejected.getMarkPosition());
+}
+return result.build();
+}
 
   /**
    * Compacts the journal to one record per group. Both new files are fsynced before either is
@@ -454,42 +464,15 @@ public final class HardStateStore implements AutoCloseable {
     }
   }
 
-  private static GroupRecord.Builder toRecord(String group, HardState state) {
-    GroupRecord.Builder record =
-        GroupRecord.newBuilder()
-            .setGroup(group)
-            .setTerm(state.term())
-            .setVotedFor(state.votedFor())
-            .setHealth(state.health())
-            .setReason(state.reason())
-            .setSyncFailedBehind(state.syncFailedAfter() + 1)
-            .setDamagedIndex(state.corruptIndex())
-            .setLossPermittedFrom(state.lossPermittedFrom() + 1);
-    if (state.recoveryPoint() != null) {
-      record
-          .setMarkIndex(state.recoveryPoint().index())
-          .setMarkSegment(state.recoveryPoint().segmentFirstIndex())
-          .setMarkPosition(state.recoveryPoint().position());
-    }
-    return record;
-  }
 
-  private static HardState toState(GroupRecord record) {
-    RecoveryPoint point =
-        record.getMarkIndex() == 0
-            ? null
-            : new RecoveryPoint(
-                record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
-    return new HardState(
-        record.getTerm(),
-        record.getVotedFor(),
-        record.getHealth(),
-        record.getReason(),
-        point,
-        record.getSyncFailedBehind() - 1,
-        record.getDamagedIndex(),
-        record.getLossPermittedFrom() - 1);
-  }
+
+private static void setRecoveryPoint(GroupRecord.Builder record, RecoveryPoint point) {
+record.setMarkIndex(point.index()).setMarkSegment(point.segmentFirstIndex()).setMarkPosition(point.position());
+}
+
+private static void apply(GroupRecord record, Map<String, GroupRecord> latest) {
+if (record.getRemoved()) { latest.remove(record.getGroup()); } else { latest.put(record.getGroup(), record); }
+}
 
   /** Writes the queued updates and closes the files. */
   @Override

@@ -95,7 +95,7 @@ public final class SegmentLogStorage implements LogStorage {
 
   @Override
   public boolean init(LogStorageOptions options) {
-    for (ConfigurationAt at : configurations.after(0)) {
+    for (ConfigurationAt at : configurations.upTo(Long.MAX_VALUE)) {
       options.getConfigurationManager().add(ConfigurationHistory.toJRaft(at));
     }
     return true;

@@ -69,8 +69,7 @@ final class EntryDigests {
       if (index == first) {
         digest.setFirstOffset(offset);
       }
-      digest.setNextOffset(
-          BatchHeader.isControl(batch, at) ? offset : BatchHeader.nextOffset(batch, at));
+      digest.setNextOffset(RepairTarget.offsetAfter(batch.slice()));
     }
     byte[] hash = sha.digest();
     return new Range(

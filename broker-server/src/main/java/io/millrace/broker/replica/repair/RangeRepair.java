@@ -1,314 +1,379 @@
 package io.millrace.broker.replica.repair;
-
-import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.inspect.LogInspector;
-import io.millrace.broker.log.repair.SegmentRepair;
-import io.millrace.broker.log.repair.SegmentRepair.Gap;
-import io.millrace.broker.log.repair.SegmentRepair.Plan;
-import io.millrace.broker.log.segment.SegmentName;
-import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.protocol.message.ReplicaFetchRequest;
-import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.Collection;
+import io.millrace.broker.raft.message.Checkpoint;
+import java.util.Collections;
 import java.util.Comparator;
-import java.util.LinkedHashMap;
+import io.millrace.broker.log.repair.CorruptLog;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.raft.storage.HardState;
+import java.io.IOException;
+import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import java.util.NavigableSet;
+import java.util.Optional;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.repair.SegmentRepair;
+import java.util.Set;
+import io.millrace.broker.raft.message.StoredHealth;
 import java.util.TreeSet;
-import java.util.function.Supplier;
 
+import io.millrace.broker.replica.repair.RepairJob.Outcome;
+import io.millrace.broker.log.repair.SegmentRepair.Plan;
+import io.millrace.broker.log.repair.SegmentRepair.Gap;
 /**
- * Gets entries that cannot be read any more from another replica and puts them where they were.
+ * The repair strategy for corruption inside a log: fetch only the unreadable ranges and rebuild their segment.
  *
- * <p>Any replica will do, leader or not, that has an entry behind the damage with the same index
- * and term: then it has the same entries before it, too (Raft, Log Matching), whoever leads and
- * whatever is committed. So no majority is needed for it, and the log is afterwards what it was:
- * nothing that this replica ever acknowledged or voted for is touched.
+ * <p>This needs neither a leader nor a quorum. A readable entry after the corruption serves as a witness: any peer that has it, with the same term, has identical earlier entries (Log Matching, Raft section 5.3). The repaired log equals the original, so the replica may vote immediately.
  *
- * <p>Threads: one refill's. Durability: see {@link SegmentRepair}.
+ * <p>If no peer qualifies, the repair falls back to a {@link Resync} from the leader. Without a leader, it waits until an operator accepts the loss and then salvages the rest of the log.
  */
 final class RangeRepair {
 
-  private static final int PART_BYTES = 1 << 20;
+  private static final Logger LOG = LoggerFactory.getLogger(RangeRepair.class);
 
-  /** With which every log began. */
-  private static final SegmentName FIRST = new SegmentName(0, 1);
+  private static final SegmentName FIRST_SEGMENT = new SegmentName(0, 1);
 
-  /** How an attempt ended. */
-  enum Result {
-    REPAIRED,
-    /** The segment is whole. */
-    NOTHING_WRONG,
-    /** Nobody that can be reached now has the entries, or there is no room for them. */
-    WAIT,
-    /** It cannot be shown who has the entries, or nobody has them. */
-    IMPOSSIBLE
+  private final RepairTarget target;
+  private final String name;
+  private final SegmentRepair segments;
+
+  /** The readable entries, which can repair a peer that is corrupt in a different place. */
+  private volatile CorruptLog corruptLog;
+
+  /** The unreadable entry for which {@link #corruptLog} was scanned. */
+  private long corruptIndex;
+
+  RangeRepair(RepairTarget target) {
+    this.target = target;
+    this.name = target.spec.displayName();
+    this.segments = new SegmentRepair(target.inspector, target.spec.logConfig().segmentBytes());
   }
 
-  private final ReplicaSpec spec;
-  private final SegmentRepair repair;
-  private final Throttler pacer;
-  private final RepairPeers peers;
-  private final DiskSpace diskSpace;
-  private final Supplier<TreeSet<Integer>> others;
-  private String reason = "";
-  private int fromBroker;
-  private boolean leaderThere;
-
-  RangeRepair(
-      Disk disk,
-      ReplicaSpec spec,
-      LogListener listener,
-      Throttler pacer,
-      RepairPeers peers,
-      DiskSpace diskSpace,
-      Supplier<TreeSet<Integer>> others) {
-    this.spec = spec;
-    this.pacer = pacer;
-    this.peers = peers;
-    this.diskSpace = diskSpace;
-    this.others = others;
-    this.repair =
-        new SegmentRepair(
-            new LogInspector(disk, spec.directory(), spec.identity(), pacer),
-            spec.logConfig().segmentBytes());
-  }
-
+  /** Completes a segment replacement that a crash interrupted. */
   void finishInterrupted() throws IOException {
-    repair.finishInterrupted();
-  }
-
-  /** First indexes of the segments that are there. */
-  List<Long> segments() throws IOException {
-    return repair.segments();
-  }
-
-  /** What was done or is waited for, in words. */
-  String reason() {
-    return reason;
-  }
-
-  /** Broker that gave entries last, 0 = none. */
-  int fromBroker() {
-    return fromBroker;
-  }
-
-  /** Whether a leader answered at the last attempt. */
-  boolean isLeaderThere() {
-    return leaderThere;
-  }
-
-  /** Whether the segment that has to hold an entry is whole. */
-  boolean isWhole(long index) throws IOException {
-    Plan found = repair.plan(index);
-    return found != null && found.isIntact();
-  }
-
-  /** Whether it is known how the segment begins that has to hold an entry. */
-  boolean hasHead(long index) throws IOException {
-    Plan found = repair.plan(index);
-    return found != null && found.header() != null;
-  }
-
-  /** The segment of an entry, also if it is gone and stood in front of all that are there. */
-  private Plan look(long index, List<PeerLog> answers) throws IOException {
-    Plan found = repair.plan(index);
-    if (found != null) {
-      return found;
-    }
-    SegmentName earliest =
-        answers.stream()
-            .filter(PeerLog::present)
-            .min(Comparator.comparingLong(PeerLog::firstIndex))
-            .map(each -> new SegmentName(each.firstOffset(), each.firstIndex()))
-            .orElse(FIRST);
-    found = repair.planMissingPrefix(earliest);
-    // If nobody has more in front, it is not known what stood there: at most all.
-    return found != null ? found : repair.planMissingPrefix(FIRST);
+    segments.finishInterrupted();
   }
 
   /**
-   * Goes as far as it can.
+   * Repairs the segment named in the hard state. The log is open if the result is {@code DONE}.
    *
-   * @param withoutSilent who does not answer is lost for good
+   * @param peersLost whether an operator has declared the unreachable peers permanently lost
    */
-  Result attempt(long index, boolean withoutSilent) throws IOException, InterruptedException {
-    List<PeerLog> answers = peers.states(spec.name(), others.get());
-    leaderThere = answers.stream().anyMatch(each -> each.present() && each.leader());
-    Plan found = look(index, answers);
-    if (found == null || found.header() == null) {
-      reason = "the segment of entry " + index + " is not there, or not even its begin";
-      return Result.IMPOSSIBLE;
+  Outcome attempt(boolean peersLost) throws IOException, InterruptedException {
+    HardState state = target.state();
+    if (state.syncFailed()) {
+      return fallBackToResync("the log is corrupt and an fsync failed");
     }
-    if (found.isIntact()) {
-      return Result.NOTHING_WRONG;
+    if (corruptLog == null || corruptIndex != state.corruptIndex()) {
+      close();
+      corruptIndex = state.corruptIndex();
+      corruptLog = CorruptLog.scan(target.inspector, corruptIndex);
     }
-    String wrong = "";
-    for (Plan each : List.of(found, SegmentRepair.refetchAll(found))) {
-      Map<Gap, PeerLog> sources = sourcesOf(each, answers);
-      if (sources.size() == each.gaps().size() && each.isRepairable()) {
-        if (!hasRoomFor(each)) {
-          reason = "the disk is full, " + diskSpace.freeBytes() + " bytes are free";
-          return Result.WAIT;
+    Set<Integer> brokers = target.otherBrokers();
+    List<PeerLog> peers = target.queryPeers(brokers);
+    Plan segment = inspect(peers);
+    if (segment == null) {
+      return unrepairable("the segment of entry " + corruptIndex + " has no header", null, peers);
+    }
+    if (segment.isIntact()) {
+      return findCorruptSegment();
+    }
+
+    String reason = segment.gaps() + " cannot be read, and no reachable replica has a matching copy";
+    // If filling the gaps fails verification, fetch all entries of the segment.
+    for (Plan plan : List.of(segment, SegmentRepair.refetchAll(segment))) {
+      if (plan.isRepairable() && firstGapWithoutSource(plan, peers) == null) {
+        if (!checkDiskSpace(plan)) {
+          return Outcome.WAIT;
         }
-        wrong = repair.rebuild(each, new Fetched(each, sources));
-        if (wrong == null) {
-          reason = each.gaps() + " repaired from broker " + text(brokersOf(sources));
-          return Result.REPAIRED;
+        String error = segments.rebuild(plan, new GapFetcher(plan, peers));
+        if (error == null) {
+          LOG.info("{}: repaired {} from other replicas", name, plan.gaps());
+          return reopen();
         }
+        reason += " (" + error + ")";
       }
     }
-    TreeSet<Integer> silent = new TreeSet<>(others.get());
-    answers.forEach(each -> silent.remove(each.broker()));
-    if (found.gaps().isEmpty()) {
-      reason = "what stands behind entry " + (found.nextIndex() - 1) + " cannot be read";
-      return Result.IMPOSSIBLE;
+    if (segment.gaps().isEmpty()) {
+      long last = segment.nextIndex() - 1;
+      return unrepairable("the data after entry " + last + " cannot be read", segment, peers);
     }
-    reason =
-        found.gaps()
-            + " cannot be read, and no replica that answers can be shown to have them"
-            + (wrong.isEmpty() ? "" : " (" + wrong + ")")
-            + (silent.isEmpty() ? "" : "; no answer from broker " + text(silent));
-    return leaderThere || silent.isEmpty() || withoutSilent ? Result.IMPOSSIBLE : Result.WAIT;
+    String unreachable = ResyncPlanner.unreachable(brokers, peers);
+    if (!unreachable.isEmpty() && !peersLost && !hasLeader(peers)) {
+      // Wait even if loss is permitted: these brokers may have the entries.
+      return waitFor("waiting: " + reason + "; no response from broker " + unreachable);
+    }
+    return unrepairable(reason, segment, peers);
   }
 
-  /** It is written beside the old file; with less room left the whole broker would suffer. */
-  private boolean hasRoomFor(Plan found) {
-    long size = found.report().fileBytes();
-    long bytes = size == 0 ? spec.logConfig().segmentBytes() : size;
-    return diskSpace.freeBytes() - bytes >= diskSpace.limits().criticalBytes();
+  /** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
+  private Plan inspect(List<PeerLog> peers) throws IOException {
+    Plan segment = segments.plan(corruptIndex);
+    if (segment == null) {
+      // The first segments are missing. Restore as much as any peer retains.
+      SegmentName earliest = peers.stream().filter(PeerLog::present).min(Comparator.comparingLong(PeerLog::firstIndex)).map(peer -> new SegmentName(peer.firstOffset(), peer.firstIndex())).orElse(FIRST_SEGMENT);
+      segment = segments.planMissingPrefix(earliest);
+    }
+    if (segment == null) {
+      segment = segments.planMissingPrefix(FIRST_SEGMENT);
+    }
+    return hasHeader(segment) ? segment : null;
   }
 
-  private static String text(Collection<Integer> brokers) {
-    return brokers.toString().replaceAll("[\\[\\]]", "");
+  private static boolean hasHeader(Plan segment) {
+    return segment != null && segment.header() != null;
   }
 
-  /**
-   * The first entries that nobody who answers can be shown to have, and nothing that stands behind
-   * them can be kept.
-   *
-   * @return null if there are none
-   */
-  Gap firstLost(long index) throws IOException, InterruptedException {
-    List<PeerLog> answers = peers.states(spec.name(), others.get());
-    Plan found = look(index, answers);
-    if (found == null || found.header() == null) {
+  private static boolean hasLeader(List<PeerLog> peers) {
+    return peers.stream().anyMatch(peer -> peer.present() && peer.leader());
+  }
+
+  /** Returns a peer that has the segment's witness entry and can read the gap. */
+  private static Optional<PeerLog> sourceOf(Gap gap, Plan segment, List<PeerLog> peers) {
+    long witness = segment.witnessIndex();
+    return peers.stream()
+        .filter(peer -> witness != 0 && peer.present() && peer.canRead(witness, witness + 1))
+        .filter(peer -> peer.terms().termAt(witness) == segment.witnessTerm())
+        .filter(peer -> peer.canRead(gap.firstIndex(), gap.nextIndex()))
+        .findFirst();
+  }
+
+  private static Gap firstGapWithoutSource(Plan segment, List<PeerLog> peers) {
+    return segment.gaps().stream().filter(gap -> sourceOf(gap, segment, peers).isEmpty()).findFirst().orElse(null);
+  }
+
+  /** Checks that a second copy of the segment fits without making the disk critically full. */
+  private boolean checkDiskSpace(Plan segment) {
+    DiskSpace space = target.context.diskSpace();
+    long size = segment.report().fileBytes();
+    long needed = size == 0 ? target.spec.logConfig().segmentBytes() : size;
+    if (space.freeBytes() - needed >= space.limits().criticalBytes()) {
+      return true;
+    }
+    target.report("waiting: the disk is full, " + space.freeBytes() + " bytes are free");
+    return false;
+  }
+
+  /** Scans the whole log after the reported segment turned out to be intact. */
+  private Outcome findCorruptSegment() throws IOException {
+    for (long firstIndex : segments.segments()) {
+      Plan segment = segments.plan(firstIndex);
+      if (segment == null || !segment.isIntact()) {
+        target.saveCorruption(firstIndex, target.state().reason());
+        return Outcome.CONTINUE;
+      }
+    }
+    return reopen();
+  }
+
+  private Outcome reopen() throws IOException {
+    close();
+    try {
+      target.open(target.context.rebooted());
+    } catch (CorruptLogException e) {
+      String reason = "corrupt log: " + e.getMessage();
+      if (e.firstIndex() == corruptIndex) {
+        return fallBackToResync(reason);
+      }
+      target.saveCorruption(e.firstIndex(), reason);
+      return Outcome.CONTINUE;
+    }
+    if (target.log().recovery().truncatedAfterSyncFailure() && !target.spec.syncsBeforeAck()) {
+      target.saveHealth(StoredHealth.STORED_SUSPECT, "an fsync failed and the log was truncated");
+      return Outcome.CONTINUE;
+    }
+    return Outcome.DONE;
+  }
+
+  private Outcome fallBackToResync(String reason) throws IOException {
+    close();
+    LOG.warn("{}: cannot repair in place, resyncing instead: {}", name, reason);
+    target.saveHealth(StoredHealth.STORED_NO_VOTE, reason);
+    return Outcome.CONTINUE;
+  }
+
+  private Outcome waitFor(String step) {
+    target.report(step);
+    return Outcome.WAIT;
+  }
+
+  private Outcome unrepairable(String reason, Plan segment, List<PeerLog> peers) throws IOException, InterruptedException {
+    if (hasLeader(peers)) {
+      return fallBackToResync(reason);
+    }
+    if (target.state().lossPermitted()) {
+      Gap lost = firstLost(segment, peers);
+      if (!isPrefixUsable(lost)) {
+        return discardPrefix(lost);
+      }
+      if (lost != null) {
+        return discardSuffix(lost, peers);
+      }
+    }
+    return waitFor("waiting for a leader or an operator: " + reason);
+  }
+
+  /** Returns the first range that no peer can supply, or null. An empty range is a corrupt tail. */
+  private static Gap firstLost(Plan segment, List<PeerLog> peers) {
+    if (segment == null) {
       return null;
     }
-    Map<Gap, PeerLog> sources = sourcesOf(found, answers);
-    for (Gap gap : found.gaps()) {
-      if (!sources.containsKey(gap)) {
-        return gap;
+    if (segment.gaps().isEmpty() && !segment.isIntact()) {
+      long index = segment.nextIndex();
+      return new Gap(index, index, segment.nextOffset(), segment.nextOffset());
+    }
+    return firstGapWithoutSource(segment, peers);
+  }
+
+  /** Returns whether the state machine can be restored from the entries before the lost range. That requires a log that starts at index 1, or a checkpoint before the range. */
+  private boolean isPrefixUsable(Gap lost) throws IOException {
+    if (lost == null) {
+      return hasHeader(segments.plan(corruptIndex));
+    }
+    long first = segments.segments().get(0);
+    List<Checkpoint> checkpoints = target.checkpoints().checkpoints();
+    return lost.firstIndex() > first && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
+  }
+
+  /** Ends the log before the lost range. Safe to repeat after a crash. */
+  private Outcome discardSuffix(Gap lost, List<PeerLog> peers) throws IOException, InterruptedException {
+    if (!target.checkPermittedEnd(lost.firstOffset())) {
+      return Outcome.WAIT;
+    }
+    close();
+    LOG.warn("{}: salvage is discarding entries from index {}", name, lost.firstIndex());
+    NavigableSet<Long> firstIndexes = new TreeSet<>(segments.segments());
+    Long nextSegment = firstIndexes.ceiling(lost.firstIndex());
+    if (nextSegment != null) {
+      target.salvage.quarantineFrom(nextSegment);
+    }
+    String error = firstIndexes.contains(lost.firstIndex()) ? null : truncateSegment(lost, peers);
+    if (error != null) {
+      return waitFor("cannot be salvaged: " + error);
+    }
+    target.checkpoints().quarantineAbove(lost.firstIndex() - 1);
+    target.saveHealth(StoredHealth.STORED_NO_VOTE, "an operator discarded the records from offset " + lost.firstOffset());
+    return Outcome.CONTINUE;
+  }
+
+  /** Rebuilds a segment up to the lost range. Returns an error message, or null on success. */
+  private String truncateSegment(Gap lost, List<PeerLog> peers) throws IOException, InterruptedException {
+    boolean corruptTail = lost.firstIndex() == lost.nextIndex();
+    Plan segment = segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
+    if (!hasHeader(segment)) {
+      return "the segment of entry " + lost.firstIndex() + " is missing";
+    }
+    Plan kept = SegmentRepair.endingBefore(segment, lost);
+    return firstGapWithoutSource(kept, peers) != null ? "no reachable replica has " + kept.gaps() : segments.rebuild(kept, new GapFetcher(kept, peers));
+  }
+
+  /** Starts the log after the corruption, as retention would. The tail is unchanged. */
+  private Outcome discardPrefix(Gap lost) throws IOException {
+    SegmentName start = firstSegmentAfterCorruption();
+    if (start == null) {
+      return waitFor("cannot be salvaged: no checkpoint is usable; use `topic delete`");
+    }
+    long oldStartOffset = originalStart(lost).baseOffset();
+    if (target.state().lossPermittedFrom() > oldStartOffset) {
+      return waitFor("waiting for an operator: only records from offset " + start.baseOffset() + " can be kept; run `partition salvage --accept-loss-from " + oldStartOffset + "`");
+    }
+    close();
+    LOG.warn("{}: salvage is discarding records before offset {}", name, start.baseOffset());
+    // Move the corrupt index first, so that it names an existing entry after any crash.
+    target.saveCorruption(start.firstIndex(), target.state().reason());
+    target.salvage.quarantineBefore(start);
+    return Outcome.CONTINUE;
+  }
+
+  /** Returns the next segment if a checkpoint covers all entries before it, or else null. */
+  private SegmentName firstSegmentAfterCorruption() throws IOException {
+    long checkpoint = target.checkpoints().newestIndex();
+    return target.salvage.segments().stream().filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1).findFirst().orElse(null);
+  }
+
+  /** Returns where the log started, including segments that are missing. */
+  private SegmentName originalStart(Gap lost) throws IOException {
+    SegmentName first = target.salvage.segments().get(0);
+    return lost != null && lost.firstIndex() < first.firstIndex() ? new SegmentName(lost.firstOffset(), lost.firstIndex()) : first;
+  }
+
+  /** Adds the corrupt ranges to a salvage plan and narrows the range that it keeps. */
+  void describeLoss(PartitionSalvageResponse.Builder plan) throws IOException, InterruptedException {
+    List<PeerLog> peers = target.queryPeers(target.otherBrokers());
+    Gap lost = firstLost(inspect(peers), peers);
+    if (!isPrefixUsable(lost)) {
+      SegmentName oldStart = originalStart(lost);
+      SegmentName newStart = firstSegmentAfterCorruption();
+      if (oldStart.firstIndex() < corruptLog.firstIndex()) {
+        plan.addCorrupt(ReplicaSource.toRange(lost));
+      }
+      plan.setKeptNextIndex(oldStart.firstIndex()).setKeptNextOffset(oldStart.baseOffset()).setKeptFromOffset(newStart == null ? 0 : newStart.baseOffset());
+    } else if (lost != null) {
+      plan.setKeptNextIndex(lost.firstIndex()).setKeptNextOffset(lost.firstOffset());
+    }
+    corruptLog.gaps().forEach(gap -> plan.addCorrupt(ReplicaSource.toRange(gap)));
+  }
+
+  /** Returns the readable part of the corrupt log, or null. Thread-safe. */
+  ReadableLog corruptLog() {
+    return corruptLog;
+  }
+
+  /** Stops serving the corrupt log to peers. */
+  void close() {
+    CorruptLog closing = corruptLog;
+    corruptLog = null;
+    if (closing != null) {
+      try {
+        closing.close();
+      } catch (IOException e) {
+        LOG.warn("{}: failed to close the corrupt log", name, e);
       }
     }
-    return found.gaps().isEmpty() && !found.isIntact()
-        ? new Gap(found.nextIndex(), found.nextIndex(), found.nextOffset(), found.nextOffset())
-        : null;
   }
 
-  /**
-   * Ends the segment of a lost entry before it, with the gaps in front of it filled. What stood
-   * there is set aside.
-   *
-   * @return null, or why it cannot be done
-   */
-  String endBefore(Gap lost) throws IOException, InterruptedException {
-    Plan found =
-        repair.plan(
-            lost.firstIndex() == lost.nextIndex() ? lost.firstIndex() - 1 : lost.firstIndex());
-    if (found == null || found.header() == null) {
-      return "the segment of entry " + lost.firstIndex() + " is not there";
-    }
-    Plan kept = SegmentRepair.endingBefore(found, lost);
-    Map<Gap, PeerLog> sources = sourcesOf(kept, peers.states(spec.name(), others.get()));
-    return sources.size() < kept.gaps().size()
-        ? "no replica that answers has " + kept.gaps()
-        : repair.rebuild(kept, new Fetched(kept, sources));
-  }
+  /** Fetches the entries of a segment's gaps, which the rebuild requests in ascending order. */
+  private final class GapFetcher implements SegmentRepair.EntrySource {
 
-  private static TreeSet<Integer> brokersOf(Map<Gap, PeerLog> sources) {
-    TreeSet<Integer> brokers = new TreeSet<>();
-    sources.values().forEach(each -> brokers.add(each.broker()));
-    return brokers;
-  }
-
-  /** For each gap a replica that has the same entries and can read them, if there is one. */
-  private static Map<Gap, PeerLog> sourcesOf(Plan found, List<PeerLog> answers) {
-    Map<Gap, PeerLog> sources = new LinkedHashMap<>();
-    long witness = found.witnessIndex();
-    for (Gap gap : found.gaps()) {
-      answers.stream()
-          .filter(each -> witness != 0 && each.present())
-          .filter(each -> each.canRead(witness, witness + 1))
-          .filter(each -> each.terms().termAt(witness) == found.witnessTerm())
-          .filter(each -> each.canRead(gap.firstIndex(), gap.nextIndex()))
-          .findFirst()
-          .ifPresent(each -> sources.put(gap, each));
-    }
-    return sources;
-  }
-
-  /** Entries of the gaps, asked for in parts, one gap after the other. */
-  private final class Fetched implements SegmentRepair.EntrySource {
-
-    private final Plan found;
-    private final Map<Gap, PeerLog> sources;
-    private List<BatchEntry> part = List.of();
+    private final Plan segment;
+    private final List<PeerLog> peers;
+    private Iterator<BatchEntry> fetched;
+    private PeerLog source;
     private long nextOffset;
 
-    Fetched(Plan found, Map<Gap, PeerLog> sources) {
-      this.found = found;
-      this.sources = sources;
+    GapFetcher(Plan segment, List<PeerLog> peers) {
+      this.segment = segment;
+      this.peers = peers;
     }
 
     @Override
     public ByteBuffer batch(long index) throws IOException, InterruptedException {
-      Gap gap =
-          found.gaps().stream()
-              .filter(each -> each.firstIndex() <= index && index < each.nextIndex())
-              .findFirst()
-              .orElseThrow();
-      PeerLog source = sources.get(gap);
-      fromBroker = source.broker();
-      if (index == gap.firstIndex()) {
-        nextOffset = gap.firstOffset();
-        part = List.of();
+      for (Gap gap : segment.gaps()) {
+        if (gap.firstIndex() == index) {
+          source = sourceOf(gap, segment, peers).orElseThrow();
+          nextOffset = gap.firstOffset();
+          fetched = Collections.emptyIterator();
+        }
       }
-      if (part.isEmpty() || part.get(part.size() - 1).index() < index) {
-        part = fetch(source, index);
+      if (!fetched.hasNext()) {
+        long previousTerm = index == source.firstIndex() ? 0 : source.terms().termAt(index - 1);
+        fetched = target.fetch(source, index, previousTerm, nextOffset).iterator();
+        if (!fetched.hasNext()) {
+          throw new SourceChangedException(source, "it no longer has entry " + index);
+        }
       }
-      BatchEntry entry = part.get((int) (index - part.get(0).index()));
-      if (entry.term() != source.terms().termAt(index)) {
-        throw new IOException(
-            "entry " + index + " from broker " + source.broker() + " has term " + entry.term());
+      BatchEntry entry = fetched.next();
+      if (entry.index() != index || entry.term() != source.terms().termAt(index)) {
+        throw RepairTarget.invalidEntry(source, index, "unexpected index or term");
       }
-      nextOffset = EntryCopy.nextOffset(entry.batch(), nextOffset);
-      return entry.batch().duplicate();
-    }
-
-    private List<BatchEntry> fetch(PeerLog source, long index)
-        throws IOException, InterruptedException {
-      RepairPeers.Entries entries =
-          peers.fetch(
-              source.broker(),
-              ReplicaFetchRequest.newBuilder()
-                  .setGroup(spec.name())
-                  .setFromIndex(index)
-                  .setPreviousTerm(
-                      index == source.firstIndex() ? 0 : source.terms().termAt(index - 1))
-                  .setLeaderTerm(source.leader() ? source.term() : 0)
-                  .setMaxBytes(PART_BYTES)
-                  .build());
-      if (entries.changed() || entries.entries() == 0) {
-        throw new IOException("broker " + source.broker() + " no longer has entry " + index);
-      }
-      pacer.beforeRead(entries.batches().remaining());
-      return EntryCopy.parse(source, index, entries, nextOffset);
+      nextOffset = RepairTarget.offsetAfter(entry.batch());
+      return entry.batch();
     }
   }
 }

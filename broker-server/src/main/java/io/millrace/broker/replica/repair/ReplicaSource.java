@@ -1,4 +1,11 @@
 package io.millrace.broker.replica.repair;
+import io.millrace.broker.raft.message.ConfigurationAt;
+import io.millrace.broker.raft.storage.HardState;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.StoredHealth;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.ReadableLog;
@@ -31,6 +38,8 @@ import java.util.function.Function;
  */
 public final class ReplicaSource {
 
+private static final Logger LOG = LoggerFactory.getLogger(ReplicaSource.class);
+
   /** Maximum response size. A single larger entry is still sent. */
   private static final int MAX_BYTES = 4 << 20;
 
@@ -60,7 +69,20 @@ public final class ReplicaSource {
       long term,
       long leaderTerm,
       long lastIndex,
-      Consumer<Exception> onFailure) {}
+      Consumer<Exception> onFailure) {
+
+/** Describes a replica that participates in Raft. */
+public static Source ofRunning(Replica replica) {
+long leaderTerm = replica.confirmedLeaderTerm();
+ConfigurationAt configuration = replica.latestConfiguration();
+return new Source(replica.spec().self().toString(), false, configuration.getIndex(), configuration.getTerm(), replica.log(), true, true, replica.term(), leaderTerm, leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(), replica::storageFailed);
+}
+
+/** Describes a replica that is being repaired. */
+static Source ofStopped(ReplicaSpec spec, HardState state, ReadableLog log) {
+return new Source(spec.self().toString(), state.isJoining(), 0, 0, log, false, state.health() == StoredHealth.STORED_SUSPECT, state.term(), 0, log.lastIndex(), e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e));
+}
+}
 
   /** Stored batches, or {@code changed} if the log or leadership no longer matches the request. */
   public record Entries(boolean changed, List<ByteBuffer> batches) {
@@ -96,7 +118,7 @@ public final class ReplicaSource {
     // Include unwritten proposals: the requester may have acknowledged them before it stopped.
     long lastIndex = Math.max(source.lastIndex(), log.lastIndex());
     EpochTable terms = log.epochs();
-    long lastTerm = lastTerm(log, newestCheckpoint(log));
+    long lastTerm = lastTerm(disk, log);
     ReplicaStateResponse.Builder state =
         ReplicaStateResponse.newBuilder()
             .setPresent(true)
@@ -123,14 +145,7 @@ public final class ReplicaSource {
           TermStart.newBuilder().setTerm(terms.term(i)).setFirstIndex(terms.firstIndex(i)));
     }
     if (log instanceof CorruptLog corrupt) {
-      for (SegmentRepair.Gap gap : corrupt.gaps()) {
-        state.addCorrupt(
-            EntryRange.newBuilder()
-                .setFirstIndex(gap.firstIndex())
-                .setNextIndex(gap.nextIndex())
-                .setFirstOffset(gap.firstOffset())
-                .setNextOffset(gap.nextOffset()));
-      }
+      corrupt.gaps().forEach(gap -> state.addCorrupt(toRange(gap)));
     }
     return state.build();
   }
@@ -214,7 +229,7 @@ public final class ReplicaSource {
         && matches(kept.index(), kept.term(), log)) {
       return kept; // Finish this transfer even if a newer checkpoint exists.
     }
-    Checkpoint newest = newestCheckpoint(log);
+    Checkpoint newest = newestCheckpoint(disk, log);
     return newest == null || wanted != 0 && wanted != newest.getIndex()
         ? null
         : new CachedCheckpoint(newest.getIndex(), newest.getTerm(), newest.toByteArray());
@@ -232,7 +247,7 @@ public final class ReplicaSource {
     }
   }
 
-  private Checkpoint newestCheckpoint(ReadableLog log) throws IOException {
+  private static Checkpoint newestCheckpoint(Disk disk, ReadableLog log) throws IOException {
     for (Checkpoint each : CheckpointStore.open(disk, log.directory()).checkpoints()) {
       if (matches(each, log)) {
         return each;
@@ -250,15 +265,15 @@ public final class ReplicaSource {
     return index == log.firstIndex() - 1 || log.termAt(index) == term;
   }
 
-  /**
-   * Of the last entry, also when it has left the log as the last one of all.
-   *
-   * @param newest that fits the log, null = none
-   */
-  static long lastTerm(ReadableLog log, Checkpoint newest) {
-    long last = log.termAt(log.lastIndex());
-    return last == 0 && newest != null && newest.getIndex() == log.lastIndex()
-        ? newest.getTerm()
-        : last;
-  }
+/** Returns the last entry's term, taken from the checkpoint if retention has emptied the log. */
+static long lastTerm(Disk disk, ReadableLog log) throws IOException {
+long term = log.termAt(log.lastIndex());
+if (term != 0) { return term; }
+Checkpoint newest = newestCheckpoint(disk, log);
+return newest != null && newest.getIndex() == log.lastIndex() ? newest.getTerm() : 0;
+}
+
+static EntryRange toRange(SegmentRepair.Gap gap) {
+return EntryRange.newBuilder().setFirstIndex(gap.firstIndex()).setNextIndex(gap.nextIndex()).setFirstOffset(gap.firstOffset()).setNextOffset(gap.nextOffset()).build();
+}
 }

@@ -1,31 +1,22 @@
 package io.millrace.broker.replica.repair;
-
-import io.millrace.broker.log.segment.EpochTable;
 import java.util.Collection;
+import java.util.stream.Collectors;
+import java.util.Comparator;
+import io.millrace.broker.log.segment.EpochTable;
 import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * Whom a replica may be refilled from, and from which entry on. Pure: it decides from what it is
- * given.
+ * Chooses the source of a resync and the point at which copying starts. Has no side effects.
  *
- * <p>The replica may have acknowledged entries that it has no longer. It may vote again when it has
- * every entry that it can have acknowledged and that can be committed:
+ * <p>A replica that has lost entries may vote again once it holds every entry that it may have acknowledged and that may still commit. Two kinds of source guarantee this:
  *
  * <ol>
- *   <li>From a <b>leader</b> that has applied an entry of its own term, up to the leader's last
- *       index read after the refill began. That log has every committed entry (Raft, Leader
- *       Completeness), and all that this leader ever sent here, because nothing is accepted while
- *       the refill runs. But one that was replaced and does not know it yet, say after a pause,
- *       lacks what its successor sent here. So a leader of a term older than the newest one that
- *       this replica has seen counts only if a majority has followed it since this replica stopped:
- *       then nobody had been elected in a newer term by then.
- *   <li>When there is <b>no leader</b> and one cannot exist, because too few replicas vote: from
- *       the newest log, by Raft's order, once all other voters have answered. Whatever still exists
- *       of a committed entry is then in that log: a log whose tail was lost is still a prefix of
- *       what it was, and the newest last term wins for the same reason for which it wins elections.
- *       Not allowed while any replica's log has lost more than its tail: what is missing inside it
- *       could be the last copy, and only an operator can decide that.
+ * <li><b>A leader</b> that has applied an entry of its term. It has all committed entries (Leader Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed leader lacks its successor's entries. A leader with an older term than this replica's is therefore accepted only if a majority has confirmed it since this replica stopped.
+ * <li><b>The most up-to-date log</b> (section 5.4.1), if too few replicas vote to elect a leader and all of them have responded. A log that lost its tail is a prefix of its former self, so that log holds every surviving committed entry. If a log has lost more than its tail, the missing entries may be the last copies, and an operator must first accept their loss.
  * </ol>
  */
 final class ResyncPlanner {
@@ -33,168 +24,106 @@ final class ResyncPlanner {
   private ResyncPlanner() {}
 
   /**
-   * What the replica itself has.
+   * The log of the replica under repair. See {@link PeerLog} for the common fields.
    *
-   * @param term newest one that it has seen
-   * @param leaseExpired for longer than a leader may count on having heard a majority
+   * @param leaseExpired whether the replica has been stopped for longer than a leader lease
    */
-  record LocalLog(
-      int broker,
-      boolean intact,
-      long term,
-      boolean leaseExpired,
-      long firstIndex,
-      long lastIndex,
-      long lastTerm,
-      EpochTable terms) {}
+  record LocalLog(int broker, boolean intact, long term, boolean leaseExpired, long firstIndex, long lastIndex, long lastTerm, EpochTable terms) {}
 
   /**
-   * @param source to copy from; null = none, see {@code reason}
-   * @param complete the replica's own log is the newest: nothing has to be copied
-   * @param reason what is waited for
+   * A decision to copy from a source, keep the local log, or wait.
+   *
+   * @param source the log to copy from, or null
+   * @param complete whether the local log is already the most up to date
+   * @param reason why the resync must wait, or empty
    */
   record Choice(PeerLog source, boolean complete, String reason) {
 
-    static Choice waitFor(String reason) {
-      return new Choice(null, false, reason);
+    static Choice waitFor(String format, Object... args) {
+      return new Choice(null, false, String.format(Locale.ROOT, format, args));
     }
   }
 
   /**
-   * @param otherVoters all voters of the group but this one
-   * @param peers of those that answered, each once
+   * Chooses a source.
+   *
+   * @param peers the logs of those {@code otherVoters} that responded
+   * @param lossPermitted whether an operator has accepted the loss of unrecoverable entries
    */
-  static Choice choose(LocalLog local, Collection<Integer> otherVoters, List<PeerLog> peers) {
-    PeerLog leader = null;
-    for (PeerLog each : peers) {
-      if (each.present() && each.leader() && (leader == null || each.term() > leader.term())) {
-        leader = each;
-      }
+  static Choice choose(LocalLog local, Collection<Integer> otherVoters, List<PeerLog> peers, boolean lossPermitted) {
+    List<PeerLog> voting = peers.stream().filter(peer -> peer.present() && peer.voting()).toList();
+    Optional<PeerLog> leader = voting.stream().filter(PeerLog::leader).max(Comparator.comparingLong(PeerLog::term));
+    if (leader.isPresent()) {
+      return chooseLeader(local, leader.get(), voting);
     }
-    if (leader != null) {
-      for (PeerLog each : peers) {
-        if (each.present() && each.voting() && each.term() > leader.term()) {
-          return Choice.waitFor(
-              "broker "
-                  + leader.broker()
-                  + " says that it leads in term "
-                  + leader.term()
-                  + ", and broker "
-                  + each.broker()
-                  + " has seen term "
-                  + each.term());
-        }
-      }
-      return leader.term() >= local.term() || local.leaseExpired()
-          ? new Choice(leader, false, "")
-          : Choice.waitFor(
-              "broker "
-                  + leader.broker()
-                  + " leads in term "
-                  + leader.term()
-                  + ", and this replica has seen term "
-                  + local.term());
-    }
-    int voting = (int) peers.stream().filter(each -> each.present() && each.voting()).count();
     int voters = otherVoters.size() + 1;
-    if (voting > voters / 2) {
-      return Choice.waitFor(
-          "no leader yet; " + voting + " of " + voters + " replicas can elect one");
+    if (voting.size() > voters / 2) {
+      return Choice.waitFor("no leader yet; %d of %d replicas can elect one", voting.size(), voters);
     }
-    TreeSet<Integer> silent = new TreeSet<>(otherVoters);
-    peers.forEach(each -> silent.remove(each.broker()));
-    if (!silent.isEmpty()) {
-      return Choice.waitFor(
-          "there is no leader, and without one all replicas have to be compared: no answer from"
-              + " broker "
-              + text(silent));
+    String unreachable = unreachable(otherVoters, peers);
+    if (!unreachable.isEmpty()) {
+      return Choice.waitFor("without a leader all logs must be compared; no response from broker %s", unreachable);
     }
-    TreeSet<Integer> damaged = new TreeSet<>();
-    peers.stream()
-        .filter(each -> !each.present() || !each.intact())
-        .forEach(each -> damaged.add(each.broker()));
-    if (!local.intact()) {
-      damaged.add(local.broker());
-    }
-    if (!damaged.isEmpty()) {
-      return Choice.waitFor(
-          "no majority of the replicas is sound, and the one on broker "
-              + text(damaged)
-              + " has lost entries from inside its log, which may be the last copies: restore its"
-              + " files, or decide what may be lost");
-    }
-    PeerLog best = null;
-    for (PeerLog each : peers) {
-      if (best == null || each.isNewerThan(best.lastTerm(), best.lastIndex())) {
-        best = each;
+
+    Set<Integer> unusable = new TreeSet<>();
+    for (PeerLog peer : peers) {
+      boolean salvaged = lossPermitted && peer.corrupt().isEmpty();
+      if (!peer.present() || !(peer.intact() || salvaged)) {
+        unusable.add(peer.broker());
       }
     }
-    return best != null && best.isNewerThan(local.lastTerm(), local.lastIndex())
-        ? new Choice(best, false, "")
-        : new Choice(null, true, "");
+    if (!local.intact() && !lossPermitted) {
+      unusable.add(local.broker());
+    }
+    if (!unusable.isEmpty()) {
+      return Choice.waitFor("no majority is healthy, and the replica on broker %s has lost entries that may be" + " the last copies; restore its files or run `partition salvage`", join(unusable));
+    }
+    return peers.stream()
+        .max(Comparator.comparingLong(PeerLog::lastTerm).thenComparingLong(PeerLog::lastIndex))
+        .filter(best -> best.isNewerThan(local.lastTerm(), local.lastIndex()))
+        .map(best -> new Choice(best, false, ""))
+        .orElse(new Choice(null, true, ""));
   }
 
-  /**
-   * As {@link #choose}, when an operator has decided that entries which nobody can read any more
-   * are lost: then the newest of what is left counts, whatever stood behind it once.
-   */
-  static Choice chooseAfterLoss(
-      LocalLog local, Collection<Integer> otherVoters, List<PeerLog> peers) {
-    Choice choice = choose(local, otherVoters, peers);
-    TreeSet<Integer> silent = new TreeSet<>(otherVoters);
-    peers.forEach(each -> silent.remove(each.broker()));
-    boolean leaderThere = peers.stream().anyMatch(each -> each.present() && each.leader());
-    int voting = (int) peers.stream().filter(each -> each.present() && each.voting()).count();
-    if (choice.source() != null
-        || choice.complete()
-        || leaderThere
-        || !silent.isEmpty()
-        || voting > (otherVoters.size() + 1) / 2) {
-      return choice;
-    }
-    TreeSet<Integer> undecided = new TreeSet<>();
-    peers.stream()
-        .filter(each -> !each.present() || !each.corrupt().isEmpty())
-        .forEach(each -> undecided.add(each.broker()));
-    if (!undecided.isEmpty()) {
-      return Choice.waitFor("the replica on broker " + text(undecided) + " is not salvaged yet");
-    }
-    PeerLog best = null;
-    for (PeerLog each : peers) {
-      if (best == null || each.isNewerThan(best.lastTerm(), best.lastIndex())) {
-        best = each;
+  private static Choice chooseLeader(LocalLog local, PeerLog leader, List<PeerLog> voting) {
+    String claim = "broker " + leader.broker() + " leads in term " + leader.term();
+    for (PeerLog peer : voting) {
+      if (peer.term() > leader.term()) {
+        return Choice.waitFor("%s, but broker %d has seen term %d", claim, peer.broker(), peer.term());
       }
     }
-    return best != null && best.isNewerThan(local.lastTerm(), local.lastIndex())
-        ? new Choice(best, false, "")
-        : new Choice(null, true, "");
+    if (leader.term() < local.term() && !local.leaseExpired()) {
+      return Choice.waitFor("%s, but this replica has seen term %d", claim, local.term());
+    }
+    return new Choice(leader, false, "");
   }
 
-  private static String text(Collection<Integer> brokers) {
-    return brokers.toString().replaceAll("[\\[\\]]", "");
+  /** Lists the brokers that did not respond, or returns an empty string if all did. */
+  static String unreachable(Collection<Integer> brokers, List<PeerLog> responses) {
+    Set<Integer> missing = new TreeSet<>(brokers);
+    responses.forEach(peer -> missing.remove(peer.broker()));
+    return join(missing);
   }
 
-  /**
-   * The last entry of the own log that the source has too; what is behind it has to go. Below
-   * {@code source.firstIndex() - 1} nothing of the own log is of use.
-   */
+  private static String join(Set<Integer> brokers) {
+    return brokers.stream().map(String::valueOf).collect(Collectors.joining(", "));
+  }
+
+  /** Returns the last index at which both logs have the same term. If there is none, returns the index before their overlap. */
   static long lastCommonIndex(LocalLog local, PeerLog source) {
     long first = Math.max(local.firstIndex(), source.firstIndex());
     long last = Math.min(local.lastIndex(), source.lastIndex());
     return local.terms().lastMatchingIndex(source.terms(), first, last);
   }
 
-  /** True if the own log cannot be continued and has to begin anew where the source begins. */
-  static boolean needsReset(LocalLog local, PeerLog source, long keep) {
-    // One entry in common proves all before it. Without one the logs only fit if both begin at 1.
-    boolean common = keep >= Math.max(local.firstIndex(), source.firstIndex());
-    return !common && !(local.firstIndex() == 1 && source.firstIndex() == 1);
+  /** Returns whether the local log cannot be extended with the source's entries. */
+  static boolean needsReset(LocalLog local, PeerLog source, long lastCommonIndex) {
+    // One common entry proves a common prefix. Without one, both logs must start at index 1.
+    boolean overlap = lastCommonIndex >= Math.max(local.firstIndex(), source.firstIndex());
+    return !overlap && !(local.firstIndex() == 1 && source.firstIndex() == 1);
   }
 
-  /**
-   * True if nothing of the own log is worth keeping: it ends before the leader's begins, so all of
-   * it was removed by retention, or never committed.
-   */
+  /** Returns whether all local entries are expired or uncommitted, and so need no quarantine. */
   static boolean isOutdated(LocalLog local, PeerLog source) {
     return local.intact() && source.leader() && local.lastIndex() < source.firstIndex();
   }

@@ -1,142 +1,156 @@
 package io.millrace.broker.replica.repair;
-
-import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.inspect.CorruptRange;
-import io.millrace.broker.log.inspect.SegmentReport;
-import io.millrace.broker.log.inspect.SegmentVerifier;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.function.Consumer;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.Replica;
+import io.millrace.broker.log.inspect.CorruptRange;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.util.HashMap;
 import java.io.IOException;
-import java.nio.file.NoSuchFileException;
-import java.nio.file.Path;
-import java.util.Collection;
-import java.util.concurrent.atomic.LongAdder;
-import java.util.function.Supplier;
+import java.util.List;
+import io.millrace.broker.log.segment.LogFormatException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.LongSupplier;
+import java.util.Map;
+import java.nio.file.NoSuchFileException;
+import io.millrace.broker.log.PartitionLog;
+import java.nio.file.Path;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.inspect.SegmentReport;
+import io.millrace.broker.log.inspect.SegmentVerifier;
 
 /**
- * Reads every log of a broker from begin to end, slowly, again and again: a disk loses bits in what
- * nobody reads, and they can be had from another replica only as long as that one is whole.
+ * Verifies all logs periodically at a limited rate, to find latent corruption while other replicas still have an intact copy. Data in the page cache is read from there, which can delay detection.
  *
- * <p>A replica whose log is damaged stops, and is refilled from the first damaged segment on.
+ * <p>Each replica's position and the time of its last pass are kept in its hard state. A restart therefore neither postpones a pass nor repeats more than one segment.
  *
- * <p>Owns: one daemon thread. What the page cache holds is read from there, so a bit that the disk
- * lost may be found only later.
+ * <p>Threading: one thread calls {@link #scrubDueLogs}. The other methods are thread-safe.
  */
-public final class Scrubber implements AutoCloseable {
+public final class Scrubber {
+
+  /** An open log, and the callback that stops its replica if the log is corrupt. */
+  public record Target(ReplicaSpec spec, PartitionLog log, Consumer<Exception> onFailure) {}
 
   private static final Logger LOG = LoggerFactory.getLogger(Scrubber.class);
 
   private final Disk disk;
-  private final Supplier<Collection<Replica>> running;
-  private final RaftSettings settings;
-  private final RateThrottler pacer;
-  private final LongAdder checked = new LongAdder();
-  private final LongAdder damaged = new LongAdder();
-  private final Thread thread;
-  private volatile boolean closed;
+  private final HardStateStore hardState;
+  private final RateThrottler throttler;
+  private final long intervalMillis;
+  private final LongSupplier wallClockMillis;
+  private final LongAdder checkedBytes = new LongAdder();
+  private final LongAdder corruptSegments = new LongAdder();
+  private volatile boolean stopped;
 
-  /**
-   * @param running the replicas whose logs are open now
-   */
-  public Scrubber(
-      int brokerId, Disk disk, Supplier<Collection<Replica>> running, RaftSettings settings) {
+  public Scrubber(Disk disk, HardStateStore hardState, RateThrottler throttler, long intervalMillis, LongSupplier wallClockMillis) {
     this.disk = disk;
-    this.running = running;
-    this.settings = settings;
-    this.pacer = RateThrottler.ofSystem(settings.scrubBytesPerSecond());
-    thread = new Thread(this::run, "scrub-" + brokerId);
-    thread.setDaemon(true);
-    thread.start();
+    this.hardState = hardState;
+    this.throttler = throttler;
+    this.intervalMillis = intervalMillis;
+    this.wallClockMillis = wallClockMillis;
   }
 
-  /** Bytes that were read and found good or bad. */
-  public long checkedBytes() {
-    return checked.sum();
-  }
-
-  /** Segments in which damage was found. */
-  public long damagedSegments() {
-    return damaged.sum();
-  }
-
-  private void run() {
-    while (!closed) {
-      try {
-        Thread.sleep(settings.scrubIntervalMillis());
-        for (Replica replica : running.get()) {
-          scrub(replica);
-        }
-      } catch (InterruptedException e) {
-        return; // Only close interrupts, and only while nothing is read.
-      } catch (RuntimeException | Error e) {
-        LOG.error("scrubbing failed and goes on with the next pass", e);
+  /** Scrubs the logs that are due, least recently scrubbed first. Blocks until done or stopped. */
+  public void scrubDueLogs(List<Target> targets) {
+    Map<Target, HardState> states = new HashMap<>();
+    targets.forEach(target -> states.put(target, hardState.state(target.spec().groupId())));
+    List<Target> ordered = new ArrayList<>(targets);
+    ordered.sort(Comparator.comparingLong(target -> states.get(target).lastScrubMillis()));
+    for (Target target : ordered) {
+      if (stopped) {
+        return;
       }
-    }
-  }
-
-  private void scrub(Replica replica) {
-    for (Path segment : replica.log().segmentFiles()) {
-      RuntimeException problem = closed ? null : problemOf(replica, segment);
-      if (problem != null) {
-        damaged.increment();
-        replica.storageFailed(problem);
+      try {
+        scrubIfDue(target, states.get(target));
+      } catch (IOException e) {
+        LOG.warn("{}: failed to save the scrub position: {}", target.spec().displayName(), e.getMessage());
         return;
       }
     }
   }
 
-  /** Null also if the segment has left the log, or cannot be looked at now. */
-  private RuntimeException problemOf(Replica replica, Path segment) {
+  private void scrubIfDue(Target target, HardState state) throws IOException {
+    String group = target.spec().groupId();
+    long now = wallClockMillis.getAsLong();
+    if (state.lastScrubMillis() == 0) {
+      hardState.saveScrubProgress(group, 0, now); // Start the first interval of a new replica.
+      return;
+    }
+    // Use the absolute difference, so that setting the clock back cannot suspend scrubbing.
+    if (Math.abs(now - state.lastScrubMillis()) < intervalMillis) {
+      return;
+    }
+    for (Path segment : target.log().segmentFiles()) {
+      long firstIndex = SegmentName.parse(segment).firstIndex();
+      if (firstIndex <= state.scrubbedSegment()) {
+        continue;
+      }
+      RuntimeException problem = verify(target, segment);
+      if (stopped || target.log().isClosed()) {
+        return;
+      }
+      if (problem != null) {
+        corruptSegments.increment();
+        target.onFailure().accept(problem);
+        return;
+      }
+      hardState.saveScrubProgress(group, firstIndex, state.lastScrubMillis());
+    }
+    hardState.saveScrubProgress(group, 0, wallClockMillis.getAsLong());
+  }
+
+  /** Returns the segment's fault, or null if it is intact, deleted or temporarily unreadable. */
+  private RuntimeException verify(Target target, Path segment) {
     try {
-      CorruptRange bad = damageIn(replica, segment);
-      // Once more: what is cut off or deleted in the middle of the reading looks like damage.
-      return bad == null || damageIn(replica, segment) == null
-          ? null
-          : new CorruptLogException(segment, bad.index(), bad.reason());
+      CorruptRange bad = findCorruption(target.log(), segment);
+      // Confirm with a second read, because a concurrent truncation looks like corruption.
+      return bad == null || findCorruption(target.log(), segment) == null ? null : new CorruptLogException(segment, bad.index(), bad.reason());
     } catch (LogFormatException e) {
       return e;
     } catch (NoSuchFileException e) {
-      return replica.log().corruptionIfMissing(segment);
+      return target.log().corruptionIfMissing(segment);
     } catch (IOException e) {
-      if (!closed) {
-        LOG.warn("{}: the scrub cannot read {}: {}", replica.name(), segment, e.getMessage());
+      if (!stopped) {
+        LOG.warn("{}: cannot scrub {}: {}", target.spec().displayName(), segment, e.getMessage());
       }
       return null;
     }
   }
 
-  /** The first bad place that was on the device before it was read; null = none. */
-  private CorruptRange damageIn(Replica replica, Path segment) throws IOException {
-    PartitionLog log = replica.log();
-    long synced = log.recoveryPoint().index();
-    SegmentReport report = SegmentVerifier.verify(disk, segment, this::beforeRead);
-    checked.add(report.fileBytes());
-    for (CorruptRange bad : report.corrupt()) {
-      if (bad.index() <= Math.min(synced, log.recoveryPoint().index())
-          && bad.index() >= log.firstIndex()) {
-        return bad;
-      }
-    }
-    return null;
+  /** Returns the first invalid range among the entries that were durable throughout the scan. */
+  private CorruptRange findCorruption(PartitionLog log, Path segment) throws IOException {
+    long syncedBefore = log.recoveryPoint().index();
+    SegmentReport report = SegmentVerifier.verify(disk, segment, this::throttle);
+    checkedBytes.add(report.fileBytes());
+    long synced = Math.min(syncedBefore, log.recoveryPoint().index());
+    return report.corrupt().stream().filter(bad -> bad.index() >= log.firstIndex() && bad.index() <= synced).findFirst().orElse(null);
   }
 
-  private void beforeRead(int bytes) throws IOException {
-    if (closed) {
-      throw new IOException("the broker stops");
+  private void throttle(long bytes) throws IOException {
+    if (stopped) {
+      throw new IOException("the scrubber was stopped");
     }
-    pacer.beforeRead(bytes);
+    throttler.await(bytes, () -> stopped);
   }
 
-  @Override
-  public void close() {
-    closed = true;
-    // Wakes it from a pause. A file it is just reading is its own, so nobody else loses it.
-    thread.interrupt();
+  /** Returns the bytes verified since the broker started. */
+  public long checkedBytes() {
+    return checkedBytes.sum();
+  }
+
+  /** Returns the number of corrupt segments found since the broker started. */
+  public long corruptSegments() {
+    return corruptSegments.sum();
+  }
+
+  /** Makes a running scrub return promptly and disables later ones. */
+  public void stop() {
+    stopped = true;
   }
 }

@@ -1,15 +1,12 @@
 package io.millrace.broker.replica.repair;
-
 import java.io.IOException;
 
-/**
- * Thrown when the source's log or leadership changes during a resync, which must be planned again.
- */
+/** Thrown when a peer can no longer serve a repair, which must then be planned again. */
 final class SourceChangedException extends IOException {
 
   private static final long serialVersionUID = 1;
 
-  SourceChangedException(String message) {
-    super(message);
+  SourceChangedException(PeerLog source, String reason) {
+    super("cannot continue copying from broker " + source.broker() + ": " + reason);
   }
 }

@@ -1,4 +1,6 @@
 package io.millrace.broker.raft.storage;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -28,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(30)
 class HardStateStoreTest {
 
-  private static final int BROKER = 1;
+  private static final BrokerExecutors EXECUTORS = TestExecutors.of(1);
 
   @TempDir Path directory;
   private final Disk disk = new LocalDisk();
@@ -48,62 +50,70 @@ class HardStateStoreTest {
 
   @Test
   void stateSurvivesReopen() throws IOException {
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      votes.saveVote("g1", 7, "b2:0:0");
-      votes.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "truncated below the recovery point");
-      votes.saveRecoveryPoints(Map.of("g1", new RecoveryPoint(40, 1, 4096)));
-      votes.saveVote("g3", 1, "b1:0:0");
-      votes.remove("g3");
-      votes.saveSyncFailure("g4", new RecoveryPoint(0, 1, 300));
-      votes.saveCorruption("g4", 12, "a flipped bit");
-      votes.saveSyncFailure("g5", new RecoveryPoint(7, 1, 300));
-      votes.clearSyncFailure("g5");
-      votes.saveCorruption("g6", 3, "a flipped bit");
-      votes.savePermittedLoss("g6", 0);
-      votes.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "loss accepted");
-      votes.saveHealth("g7", StoredHealth.STORED_NO_VOTE, "a flipped bit");
-      votes.savePermittedLoss("g7", 4711);
-      votes.saveHealth("g7", StoredHealth.STORED_OK, "");
-      votes.savePermittedLoss("g8", 4711);
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g1", 7, "b2:0:0");
+      store.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "truncated below the recovery point");
+      store.saveRecoveryPoints(Map.of("g1", new RecoveryPoint(40, 1, 4096)));
+      store.saveVote("g3", 1, "b1:0:0");
+      store.remove("g3");
+      store.saveSyncFailure("g4", new RecoveryPoint(0, 1, 300));
+      store.saveCorruption("g4", 12, "a flipped bit");
+      store.saveSyncFailure("g5", new RecoveryPoint(7, 1, 300));
+      store.clearSyncFailure("g5");
+      store.saveCorruption("g6", 3, "a flipped bit");
+      store.savePermittedLoss("g6", 0);
+      store.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "loss accepted");
+      store.saveHealth("g7", StoredHealth.STORED_NO_VOTE, "a flipped bit");
+      store.savePermittedLoss("g7", 4711);
+      store.saveHealth("g7", StoredHealth.STORED_OK, "");
+      store.savePermittedLoss("g8", 4711);
     }
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      assertThat(votes.state("g1"))
-          .isEqualTo(
-              new HardState(
-                  7,
-                  "b2:0:0",
-                  StoredHealth.STORED_OK,
-                  "",
-                  new RecoveryPoint(40, 1, 4096),
-                  -1,
-                  0,
-                  -1));
-      assertThat(votes.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
-      assertThat(votes.state("g2").reason()).isEqualTo("truncated below the recovery point");
-      assertThat(votes.state("g3")).isEqualTo(HardState.NEW);
-      assertThat(votes.state("g4").failedAbove()).isEqualTo(new RecoveryPoint(0, 0, 0));
-      assertThat(votes.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
-      assertThat(votes.state("g4").corruptIndex()).isEqualTo(12);
-      assertThat(votes.state("g5").failedAbove()).isNull();
-      assertThat(votes.state("g5").recoveryPoint().index()).isEqualTo(7);
-      assertThat(votes.state("g6").lossPermittedFrom()).isZero();
-      assertThat(votes.state("g7").lossPermittedFrom())
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      assertThat(store.state("g1")).returns(7L, HardState::term).returns("b2:0:0", HardState::votedFor).returns(true, HardState::isHealthy).returns(new RecoveryPoint(40, 1, 4096), HardState::recoveryPoint).returns(false, HardState::syncFailed).returns(false, HardState::lossPermitted);
+      assertThat(store.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
+      assertThat(store.state("g2").reason()).isEqualTo("truncated below the recovery point");
+      assertThat(store.state("g3")).isEqualTo(HardState.NEW);
+      assertThat(store.state("g4").syncFailedAfter()).isZero();
+      assertThat(store.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
+      assertThat(store.state("g4").corruptIndex()).isEqualTo(12);
+      assertThat(store.state("g5").syncFailed()).isFalse();
+      assertThat(store.state("g5").recoveryPoint().index()).isEqualTo(7);
+      assertThat(store.state("g6").lossPermittedFrom()).isZero();
+      assertThat(store.state("g7").lossPermittedFrom())
           .as("revoked when the replica becomes healthy")
-          .isEqualTo(HardState.NO_LOSS);
-      assertThat(votes.contains("g8")).as("ignored for a healthy replica").isFalse();
+          .isEqualTo(-1);
+      assertThat(store.contains("g8")).as("ignored for a healthy replica").isFalse();
     }
   }
 
   @Test
-  void readsRecoveryPointUnderLock() throws IOException {
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      votes.saveRecoveryPoints(
+void keepsLowestSyncFailure() throws IOException {
+try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+for (long index : new long[] {20, 10, 30}) { store.saveSyncFailure("g", new RecoveryPoint(index, 1, 0)); }
+assertThat(store.state("g").syncFailedAfter()).isEqualTo(10);
+}
+}
+
+@Test
+void scrubProgressDoesNotRecreateRemovedReplica() throws IOException {
+try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+store.saveVote("g", 3, "");
+store.remove("g");
+store.saveScrubProgress("g", 1, 1000);
+assertThat(store.contains("g")).isFalse();
+}
+}
+
+@Test
+void readsRecoveryPointUnderLock() throws IOException {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveRecoveryPoints(
           List.of("g"),
           group -> {
-            assertThat(Thread.holdsLock(votes)).isTrue();
+            assertThat(Thread.holdsLock(store)).isTrue();
             return new RecoveryPoint(50, 1, 0);
           });
-      assertThat(votes.state("g").recoveryPoint()).isEqualTo(new RecoveryPoint(50, 1, 0));
+      assertThat(store.state("g").recoveryPoint()).isEqualTo(new RecoveryPoint(50, 1, 0));
     }
   }
 
@@ -112,7 +122,7 @@ class HardStateStoreTest {
     int groups = 20;
     int terms = 400;
     ExecutorService threads = Executors.newFixedThreadPool(groups);
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       List<CompletableFuture<Void>> all = new ArrayList<>();
       for (int g = 0; g < groups; g++) {
         String group = "t-00000000-0000-0000-0000-000000000000-" + g;
@@ -120,7 +130,7 @@ class HardStateStoreTest {
             CompletableFuture.runAsync(
                 () -> {
                   for (int term = 1; term <= terms; term++) {
-                    save(votes, group, term);
+                    save(store, group, term);
                   }
                 },
                 threads));
@@ -131,9 +141,9 @@ class HardStateStoreTest {
     }
     assertThat(Files.size(directory.resolve(HardStateStore.FILE_A)))
         .isEqualTo(HardStateFile.PREALLOCATED_BYTES);
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       for (int g = 0; g < groups; g++) {
-        assertThat(votes.state("t-00000000-0000-0000-0000-000000000000-" + g).term())
+        assertThat(store.state("t-00000000-0000-0000-0000-000000000000-" + g).term())
             .isEqualTo(terms);
       }
     }
@@ -142,14 +152,14 @@ class HardStateStoreTest {
   @Test
   void rejectsUpdatesUntilCompactionHasSpace() throws IOException {
     SimulatedDisk full = simulatedDisk();
-    try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
-      votes.saveVote("g1", 1, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(full, directory, EXECUTORS)) {
+      store.saveVote("g1", 1, "b1:0:0");
       full.capacity(full.usedBytes());
       long term = 2;
       String refusal = null;
       while (refusal == null) {
         try {
-          votes.saveVote("g1", term, "b2:0:0");
+          store.saveVote("g1", term, "b2:0:0");
           term++;
         } catch (IOException e) {
           refusal = e.getMessage();
@@ -157,17 +167,17 @@ class HardStateStoreTest {
         assertThat(term).isLessThan(100_000);
       }
       assertThat(refusal).contains("No space left");
-      assertThat(votes.state("g1").term()).as("persisted state").isEqualTo(term - 1);
-      assertThatThrownBy(() -> votes.saveVote("new", 5, "")).isInstanceOf(IOException.class);
-      assertThat(votes.contains("new")).isFalse();
+      assertThat(store.state("g1").term()).as("persisted state").isEqualTo(term - 1);
+      assertThatThrownBy(() -> store.saveVote("new", 5, "")).isInstanceOf(IOException.class);
+      assertThat(store.contains("new")).isFalse();
 
       full.capacity(Long.MAX_VALUE);
-      votes.saveVote("g1", term, "b3:0:0");
-      votes.saveVote("new", 6, "");
-      assertThat(votes.state("g1").term()).isEqualTo(term);
+      store.saveVote("g1", term, "b3:0:0");
+      store.saveVote("new", 6, "");
+      assertThat(store.state("g1").term()).isEqualTo(term);
       full.kill();
       full.restart();
-      try (HardStateStore again = HardStateStore.open(full, directory, BROKER)) {
+      try (HardStateStore again = HardStateStore.open(full, directory, EXECUTORS)) {
         assertThat(again.state("g1").term()).isEqualTo(term);
         assertThat(again.state("new").term()).isEqualTo(6);
       }
@@ -180,21 +190,21 @@ class HardStateStoreTest {
     for (String victim : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
       for (boolean write : new boolean[] {true, false}) {
         SimulatedDisk bad = simulatedDisk();
-        try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
-          votes.saveVote("g", 1, "b1:0:0");
+        try (HardStateStore store = HardStateStore.open(bad, directory, EXECUTORS)) {
+          store.saveVote("g", 1, "b1:0:0");
           if (write) {
             bad.failNextWriteTo(file -> file.endsWith(victim));
           } else {
             bad.failSync(victim.equals(HardStateStore.FILE_A) ? 1 : 2);
           }
-          assertThatThrownBy(() -> votes.saveVote("g", 2, "b2:0:0"))
+          assertThatThrownBy(() -> store.saveVote("g", 2, "b2:0:0"))
               .isInstanceOf(IOException.class);
-          assertThat(votes.state("g").term()).isEqualTo(1);
-          votes.saveVote("g", 3, "b3:0:0");
-          votes.saveVote("h", 1, "");
+          assertThat(store.state("g").term()).isEqualTo(1);
+          store.saveVote("g", 3, "b3:0:0");
+          store.saveVote("h", 1, "");
           bad.powerLoss();
           bad.restart();
-          try (HardStateStore again = HardStateStore.open(bad, directory, BROKER)) {
+          try (HardStateStore again = HardStateStore.open(bad, directory, EXECUTORS)) {
             assertThat(again.state("g").term()).isEqualTo(3);
             assertThat(again.state("g").votedFor()).isEqualTo("b3:0:0");
             assertThat(again.state("h").term()).isEqualTo(1);
@@ -208,34 +218,34 @@ class HardStateStoreTest {
   @Test
   void faultTakesEffectEvenIfNotPersisted() throws IOException {
     SimulatedDisk bad = simulatedDisk();
-    try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
-      votes.saveVote("g", 1, "b1:0:0");
-      votes.saveRecoveryPoints(Map.of("g", new RecoveryPoint(90, 1, 300)));
+    try (HardStateStore store = HardStateStore.open(bad, directory, EXECUTORS)) {
+      store.saveVote("g", 1, "b1:0:0");
+      store.saveRecoveryPoints(Map.of("g", new RecoveryPoint(90, 1, 300)));
       bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_A));
-      assertThatThrownBy(() -> votes.saveSyncFailure("g", new RecoveryPoint(40, 1, 200)))
+      assertThatThrownBy(() -> store.saveSyncFailure("g", new RecoveryPoint(40, 1, 200)))
           .isInstanceOf(IOException.class);
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_A));
-      assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_SUSPECT, "a failed fsync"))
+      assertThatThrownBy(() -> store.saveHealth("g", StoredHealth.STORED_SUSPECT, "a failed fsync"))
           .isInstanceOf(IOException.class);
-      assertThat(votes.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
-      assertThat(votes.state("g").failedAbove().index()).isEqualTo(40);
-      assertThat(votes.state("g").term()).isEqualTo(1);
+      assertThat(store.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
+      assertThat(store.state("g").syncFailedAfter()).isEqualTo(40);
+      assertThat(store.state("g").term()).isEqualTo(1);
       await()
           .untilAsserted(
               () -> {
                 SimulatedDisk later = bad.copy(2);
                 later.powerLoss();
                 later.restart();
-                try (HardStateStore again = HardStateStore.open(later, directory, BROKER)) {
+                try (HardStateStore again = HardStateStore.open(later, directory, EXECUTORS)) {
                   assertThat(again.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
-                  assertThat(again.state("g").failedAbove().index()).isEqualTo(40);
+                  assertThat(again.state("g").syncFailedAfter()).isEqualTo(40);
                 }
               });
       // A return to health takes effect only if it is persisted.
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_B));
-      assertThatThrownBy(() -> votes.saveHealth("g", StoredHealth.STORED_OK, ""))
+      assertThatThrownBy(() -> store.saveHealth("g", StoredHealth.STORED_OK, ""))
           .isInstanceOf(IOException.class);
-      assertThat(votes.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
+      assertThat(store.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
     }
   }
 
@@ -243,10 +253,10 @@ class HardStateStoreTest {
   @Test
   void rewritesFailedFilesInBackground() throws IOException {
     SimulatedDisk bad = simulatedDisk();
-    try (HardStateStore votes = HardStateStore.open(bad, directory, BROKER)) {
-      votes.saveVote("g", 1, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(bad, directory, EXECUTORS)) {
+      store.saveVote("g", 1, "b1:0:0");
       bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_B));
-      assertThatThrownBy(() -> votes.saveVote("g", 2, "b2:0:0")).isInstanceOf(IOException.class);
+      assertThatThrownBy(() -> store.saveVote("g", 2, "b2:0:0")).isInstanceOf(IOException.class);
       await()
           .untilAsserted(
               () ->
@@ -260,24 +270,24 @@ class HardStateStoreTest {
   void reconcilesCopiesOnFullDisk() throws IOException {
     SimulatedDisk full = simulatedDisk();
     byte[] before = full.content(directory.resolve(HardStateStore.FILE_B));
-    try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
-      votes.saveVote("g", 1, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(full, directory, EXECUTORS)) {
+      store.saveVote("g", 1, "b1:0:0");
     }
     full.put(directory.resolve(HardStateStore.FILE_B), before);
     full.capacity(full.usedBytes());
     for (int i = 0; i < 2; i++) {
-      try (HardStateStore votes = HardStateStore.open(full, directory, BROKER)) {
-        assertThat(votes.state("g").term()).isEqualTo(1 + i);
-        votes.saveVote("g", 2 + i, "b1:0:0");
+      try (HardStateStore store = HardStateStore.open(full, directory, EXECUTORS)) {
+        assertThat(store.state("g").term()).isEqualTo(1 + i);
+        store.saveVote("g", 2 + i, "b1:0:0");
       }
       assertThat(full.content(directory.resolve(HardStateStore.FILE_B)))
           .isEqualTo(full.content(directory.resolve(HardStateStore.FILE_A)));
     }
   }
 
-  private static void save(HardStateStore votes, String group, long term) {
+  private static void save(HardStateStore store, String group, long term) {
     try {
-      votes.saveVote(group, term, "b1:0:0");
+      store.saveVote(group, term, "b1:0:0");
     } catch (IOException e) {
       throw new AssertionError(e);
     }
@@ -286,13 +296,13 @@ class HardStateStoreTest {
   @Test
   void eitherCopyAloneIsEnough() throws IOException {
     for (String victim : List.of(HardStateStore.FILE_A, HardStateStore.FILE_B)) {
-      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-        votes.saveVote("g", votes.state("g").term() + 1, "b3:0:0");
+      try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+        store.saveVote("g", store.state("g").term() + 1, "b3:0:0");
       }
       Files.delete(directory.resolve(victim));
       long expected = HardStateStore.FILE_A.equals(victim) ? 1 : 2;
-      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-        assertThat(votes.state("g").term()).isEqualTo(expected);
+      try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+        assertThat(store.state("g").term()).isEqualTo(expected);
       }
       assertThat(Files.exists(directory.resolve(victim))).isTrue();
     }
@@ -300,17 +310,17 @@ class HardStateStoreTest {
 
   @Test
   void oneFlippedByteInOneCopyLosesNothing() throws IOException {
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       for (int term = 1; term <= 5; term++) {
-        votes.saveVote("g", term, "b3:0:0");
+        store.saveVote("g", term, "b3:0:0");
       }
     }
     byte[] whole = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
     int used = lastUsed(whole) + 1;
     for (int at = 0; at < used; at++) {
       flip(HardStateStore.FILE_A, at);
-      try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-        assertThat(votes.state("g").term()).as("byte %d", at).isEqualTo(5);
+      try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+        assertThat(store.state("g").term()).as("byte %d", at).isEqualTo(5);
       }
     }
   }
@@ -322,7 +332,7 @@ class HardStateStoreTest {
     ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
     FileHeader.put(content, HardStateFile.MAGIC, (short) 3);
     Files.write(file, content.array());
-    assertThatThrownBy(() -> HardStateStore.open(disk, directory, BROKER))
+    assertThatThrownBy(() -> HardStateStore.open(disk, directory, EXECUTORS))
         .isInstanceOf(IOException.class)
         .hasMessageContaining("format version 3");
     assertThat(Files.readAllBytes(file)).isEqualTo(content.array());
@@ -330,12 +340,12 @@ class HardStateStoreTest {
 
   @Test
   void dropsTornLastRecord() throws IOException {
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      votes.saveVote("g", 1, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g", 1, "b1:0:0");
     }
     byte[] before = Files.readAllBytes(directory.resolve(HardStateStore.FILE_B));
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      votes.saveVote("g", 2, "b2:0:0");
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g", 2, "b2:0:0");
     }
     // Simulate a crash while writing copy a. Copy b has the previous state.
     Files.write(directory.resolve(HardStateStore.FILE_B), before);
@@ -346,24 +356,24 @@ class HardStateStoreTest {
       a.seek(torn - 3);
       a.write(new byte[4]);
     }
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      assertThat(votes.state("g").term()).isEqualTo(1);
-      votes.saveVote("g", 3, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      assertThat(store.state("g").term()).isEqualTo(1);
+      store.saveVote("g", 3, "b1:0:0");
     }
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      assertThat(votes.state("g").term()).isEqualTo(3);
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      assertThat(store.state("g").term()).isEqualTo(3);
     }
   }
 
   @Test
   void failsIfBothCopiesAreCorrupt() throws IOException {
-    try (HardStateStore votes = HardStateStore.open(disk, directory, BROKER)) {
-      votes.saveVote("g", 1, "b1:0:0");
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g", 1, "b1:0:0");
     }
     flip(HardStateStore.FILE_A, 12);
     flip(HardStateStore.FILE_B, 20);
     byte[] a = Files.readAllBytes(directory.resolve(HardStateStore.FILE_A));
-    assertThatThrownBy(() -> HardStateStore.open(disk, directory, BROKER))
+    assertThatThrownBy(() -> HardStateStore.open(disk, directory, EXECUTORS))
         .isInstanceOf(HardStateLostException.class)
         .hasMessageContaining("could vote twice");
     assertThat(Files.readAllBytes(directory.resolve(HardStateStore.FILE_A))).isEqualTo(a);

@@ -1,4 +1,5 @@
 package io.millrace.broker.raft.storage;
+import io.millrace.broker.common.TestExecutors;
 
 import io.millrace.broker.io.Disk;
 import java.io.IOException;
@@ -16,6 +17,6 @@ public final class SmallHardState {
   }
 
   public static HardStateStore open(Disk disk, Path directory) throws IOException {
-    return HardStateStore.open(disk, directory, 1, FILE_BYTES);
+    return HardStateStore.open(disk, directory, TestExecutors.of(1), FILE_BYTES);
   }
 }

@@ -74,8 +74,7 @@ final class RepairScenario implements KillPoints.Life {
   private static final int ENTRIES = 60;
   private static final int MAX_ATTEMPTS = 20;
   private static final ReplicaSpec SPEC =
-      new ReplicaSpec(
-          GROUP,
+      new ReplicaSpec(GROUP, GROUP,
           GROUP,
           DIRECTORY,
           IDENTITY,
@@ -333,40 +332,33 @@ final class RepairScenario implements KillPoints.Life {
     hardState = SmallHardState.open(disk, RAFT);
     repair(); // Also completes a replacement that a crash interrupted.
     if (kind == Kind.REPLACED && !replaced) {
-      new Refills(1, disk, hardState, null, null, 1, false, 0)
-          .joinAnew(SPEC, new RecoveryPointListener());
+      newJob().discardLog(StoredHealth.STORED_JOINS, "replaced");
       replaced = true;
       repair();
     }
   }
 
-  private void repair() throws IOException {
+  private RepairJob newJob() {
+RepairContext context = new RepairContext(disk, hardState, new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)), RateThrottler.ofSystem(1L << 40), !disk.bootId().equals(bootAtSetUp), 0, group -> List.of());
+return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
+}
+
+private void repair() throws IOException {
     if (hardState.state(GROUP).health() == StoredHealth.STORED_OK) {
       return;
     }
     RepairJob job =
-        new RepairJob(
-            disk,
-            hardState,
-            SPEC,
-            new RecoveryPointListener(),
-            null,
-            peers,
-            new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
-            RateThrottler.ofSystem(1L << 40),
-            !disk.bootId().equals(bootAtSetUp),
-            0,
-            List::of);
+        newJob();
     for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      long again = job.attempt();
+      RepairJob.Outcome outcome = job.attempt();
       if (disk.isDead()) {
         throw new IOException("the disk died");
       }
-      if (again == RepairJob.DONE) {
+      if (outcome == RepairJob.Outcome.DONE) {
         return;
       }
     }
-    throw new AssertionError("not repaired: " + job.progress());
+    throw new AssertionError("not repaired: " + job.status().getStep());
   }
 
   /** Mirrors {@code ReplicaLogListener}. */

@@ -42,7 +42,9 @@ class ResyncPlannerTest {
         0);
   }
 
-  private static PeerLog absent(int broker) {
+  private static ResyncPlanner.Choice choose(ResyncPlanner.LocalLog local, List<Integer> voters, List<PeerLog> peers) { return ResyncPlanner.choose(local, voters, peers, false); }
+
+private static PeerLog absent(int broker) {
     return new PeerLog(
         broker,
         false,
@@ -63,7 +65,7 @@ class ResyncPlannerTest {
   @Example
   void prefersLeaderAsSource() {
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(local(false, 9, 2), OTHERS, List.of(peer(3, true, true, 4, 5, 4)));
+        choose(local(false, 9, 2), OTHERS, List.of(peer(3, true, true, 4, 5, 4)));
     assertThat(choice.source().broker()).isEqualTo(3);
     assertThat(choice.complete()).isFalse();
   }
@@ -71,7 +73,7 @@ class ResyncPlannerTest {
   @Example
   void prefersLeaderWithHighestTerm() {
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(
+        choose(
             local(true, 9, 2),
             OTHERS,
             List.of(peer(2, true, true, 4, 90, 4), peer(3, true, true, 5, 50, 5)));
@@ -85,7 +87,7 @@ class ResyncPlannerTest {
         new ResyncPlanner.LocalLog(
             1, false, 7, false, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+        choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
     assertThat(choice.source()).isNull();
     assertThat(choice.complete()).isFalse();
     assertThat(choice.reason()).contains("leads in term 6").contains("has seen term 7");
@@ -99,7 +101,7 @@ class ResyncPlannerTest {
           new ResyncPlanner.LocalLog(
               1, false, 7, leaseExpired, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
       ResyncPlanner.Choice choice =
-          ResyncPlanner.choose(
+          choose(
               local, OTHERS, List.of(peer(2, true, true, 5, 90, 5), peer(3, true, true, 0, 80, 6)));
       assertThat(choice.source()).isNull();
       assertThat(choice.complete()).isFalse();
@@ -114,14 +116,14 @@ class ResyncPlannerTest {
         new ResyncPlanner.LocalLog(
             1, false, 7, true, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+        choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
     assertThat(choice.source().broker()).isEqualTo(2);
   }
 
   @Example
   void waitsWhileOthersCanElectLeader() {
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(
+        choose(
             local(true, 9, 2),
             OTHERS,
             List.of(peer(2, true, true, 0, 9, 2), peer(3, true, true, 0, 9, 2)));
@@ -133,7 +135,7 @@ class ResyncPlannerTest {
   @Example
   void withoutLeaderWaitsForAllReplicas() {
     ResyncPlanner.Choice choice =
-        ResyncPlanner.choose(local(true, 9, 2), OTHERS, List.of(peer(2, true, true, 0, 9, 2)));
+        choose(local(true, 9, 2), OTHERS, List.of(peer(2, true, true, 0, 9, 2)));
     assertThat(choice.source()).isNull();
     assertThat(choice.complete()).isFalse();
     assertThat(choice.reason()).contains("no response from broker 3");
@@ -142,13 +144,13 @@ class ResyncPlannerTest {
   @Example
   void withoutLeaderChoosesMostUpToDateLog() {
     List<PeerLog> peers = List.of(peer(2, false, true, 0, 20, 3), peer(3, true, true, 0, 9, 4));
-    assertThat(ResyncPlanner.choose(local(true, 30, 3), OTHERS, peers).source().broker())
+    assertThat(choose(local(true, 30, 3), OTHERS, peers).source().broker())
         .as("a later term wins over a longer log")
         .isEqualTo(3);
-    assertThat(ResyncPlanner.choose(local(true, 9, 4), OTHERS, peers).complete())
+    assertThat(choose(local(true, 9, 4), OTHERS, peers).complete())
         .as("the local log is equally up to date")
         .isTrue();
-    assertThat(ResyncPlanner.choose(local(true, 8, 4), OTHERS, peers).source().broker())
+    assertThat(choose(local(true, 8, 4), OTHERS, peers).source().broker())
         .isEqualTo(3);
   }
 
@@ -156,28 +158,38 @@ class ResyncPlannerTest {
   void withoutLeaderRequiresIntactLogs() {
     PeerLog intact = peer(3, true, true, 0, 9, 2);
     ResyncPlanner.Choice other =
-        ResyncPlanner.choose(
+        choose(
             local(true, 9, 2), OTHERS, List.of(peer(2, false, false, 0, 3, 2), intact));
     assertThat(other.complete()).isFalse();
     assertThat(other.source()).isNull();
     assertThat(other.reason()).contains("on broker 2 has lost entries");
 
     ResyncPlanner.Choice self =
-        ResyncPlanner.choose(
+        choose(
             local(false, 9, 2), OTHERS, List.of(peer(2, false, true, 0, 9, 2), intact));
     assertThat(self.complete()).isFalse();
     assertThat(self.reason()).contains("on broker 1 has lost entries");
 
     ResyncPlanner.Choice gone =
-        ResyncPlanner.choose(local(true, 9, 2), OTHERS, List.of(absent(2), intact));
+        choose(local(true, 9, 2), OTHERS, List.of(absent(2), intact));
     assertThat(gone.complete()).isFalse();
     assertThat(gone.reason()).contains("on broker 2 has lost entries");
   }
 
   @Example
-  void singleReplicaIsCompleteOnlyIfIntact() {
-    assertThat(ResyncPlanner.choose(local(true, 9, 2), List.of(), List.of()).complete()).isTrue();
-    assertThat(ResyncPlanner.choose(local(false, 9, 2), List.of(), List.of()).complete()).isFalse();
+void permittedLossStillRequiresEveryReplica() {
+ResyncPlanner.LocalLog local = local(false, 5, 2);
+PeerLog salvaged = peer(2, false, false, 0, 9, 2);
+PeerLog shorter = peer(3, true, true, 0, 3, 2);
+assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, shorter), true).source()).isEqualTo(salvaged);
+assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged), true).reason()).contains("no response from broker 3");
+assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, absent(3)), true).reason()).contains("on broker 3 has lost entries");
+}
+
+@Example
+void singleReplicaIsCompleteOnlyIfIntact() {
+    assertThat(choose(local(true, 9, 2), List.of(), List.of()).complete()).isTrue();
+    assertThat(choose(local(false, 9, 2), List.of(), List.of()).complete()).isFalse();
   }
 
   /** Generates two logs with a common prefix and different terms after it. */

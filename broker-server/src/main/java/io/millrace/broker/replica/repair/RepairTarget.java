@@ -1,0 +1,274 @@
+package io.millrace.broker.replica.repair;
+import java.util.ArrayList;
+import java.util.concurrent.atomic.AtomicLong;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.protocol.batch.BatchHeader;
+import java.nio.ByteBuffer;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.raft.storage.HardState;
+import java.io.IOException;
+import java.util.List;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogFailedException;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.repair.LogSalvage;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.protocol.message.ReplicaFetchRequest;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.protocol.message.ResyncStatus;
+import java.util.Set;
+import io.millrace.broker.raft.message.StoredHealth;
+import java.util.TreeSet;
+
+/**
+ * The stopped replica that a {@link RepairJob} works on. Gives both repair strategies access to its log, its hard state and its peers, and records their progress.
+ *
+ * <p>Durability: the log is opened without fsync on append, because the replica acknowledges nothing during a repair. Every failed fsync is recorded in the hard state, so that the affected entries are truncated and fetched again.
+ *
+ * <p>Threading: used under the job's lock, except for cancellation and status queries.
+ */
+final class RepairTarget {
+
+  private static final Logger LOG = LoggerFactory.getLogger(RepairTarget.class);
+
+  private static final int FETCH_BYTES = 1 << 20;
+
+  final RepairContext context;
+  final ReplicaSpec spec;
+  final LogInspector inspector;
+  final LogSalvage salvage;
+
+  private final LogListener listener;
+  private final RepairPeers peers;
+  private final AtomicLong copiedBytes = new AtomicLong();
+  private volatile PartitionLog log;
+  private volatile ResyncStatus status = ResyncStatus.newBuilder().setStep("starting").build();
+  private volatile boolean cancelled;
+
+  RepairTarget(RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers) {
+    this.context = context;
+    this.spec = spec;
+    this.listener = listener;
+    this.peers = peers;
+    this.inspector = new LogInspector(context.disk(), spec.directory(), spec.identity(), this::throttle);
+    this.salvage = new LogSalvage(inspector);
+  }
+
+  HardState state() {
+    return context.hardState().state(spec.groupId());
+  }
+
+  void saveHealth(StoredHealth health, String reason) throws IOException {
+    context.hardState().saveHealth(spec.groupId(), health, reason);
+  }
+
+  void saveCorruption(long index, String reason) throws IOException {
+    context.hardState().saveCorruption(spec.groupId(), index, reason);
+  }
+
+  CheckpointStore checkpoints() throws IOException {
+    return CheckpointStore.open(context.disk(), spec.directory());
+  }
+
+  /** Returns the log, or null if it is closed. */
+  PartitionLog log() {
+    return log;
+  }
+
+  /**
+   * Opens the log as a normal start would.
+   *
+   * @throws CorruptLogException if entries up to the recovery point are unreadable
+   */
+  void open(boolean rebooted) throws IOException {
+    open(new RecoveryHint(checkpoints().newestIndex(), state().recoveryPoint(), rebooted));
+  }
+
+  private void open(RecoveryHint hint) throws IOException {
+    LogConfig config = new LogConfig(FsyncPolicy.OS, 0, spec.logConfig().segmentBytes());
+    try {
+      log = PartitionLog.open(context.disk(), spec.directory(), spec.identity(), config, hint, listener);
+    } catch (LogFailedException e) {
+      saveSyncFailure(checkpoints().durablePoint(e.lastSynced()));
+      throw e;
+    }
+  }
+
+  /** Quarantines the first corrupt segment and all later ones, then opens the log. */
+  void openIntactPrefix() throws IOException {
+    resetRecoveryPoint();
+    HardState state = state();
+    salvage.run(state.syncFailed() ? state.syncFailedAfter() : LogSalvage.ALL_SYNCED);
+    open(RecoveryHint.NONE);
+  }
+
+  /** Quarantines the segments from {@code index} on, then reopens the log. */
+  void quarantineFrom(long index) throws IOException {
+    close();
+    resetRecoveryPoint();
+    salvage.quarantineFrom(index);
+    open(RecoveryHint.NONE);
+  }
+
+  /** Must precede moving segments. Otherwise recovery would report their absence as corruption. */
+  void resetRecoveryPoint() throws IOException {
+    listener.lowerRecoveryPoint(new RecoveryPoint(0, 0, 0));
+  }
+
+  /** Closes the log if it is open. Afterwards, {@link HardState#syncFailed} is up to date. */
+  void close() {
+    PartitionLog closing = log;
+    if (closing == null) {
+      return;
+    }
+    log = null;
+    saveIfSyncFailed(closing);
+    try {
+      closing.close();
+    } catch (IOException e) {
+      LOG.warn("{}: failed to close the log: {}", spec.displayName(), e.getMessage());
+      saveIfSyncFailed(closing);
+    }
+  }
+
+  private void saveIfSyncFailed(PartitionLog closing) {
+    if (closing.durabilityUnknown()) {
+      saveSyncFailure(closing.recoveryPoint());
+    }
+  }
+
+  private void saveSyncFailure(RecoveryPoint point) {
+    try {
+      context.hardState().saveSyncFailure(spec.groupId(), point);
+    } catch (IOException e) {
+      // The store keeps the fault in memory and retries.
+      LOG.error("{}: failed to persist the fsync failure flag", spec.displayName(), e);
+    }
+  }
+
+  /** Returns a mutable set of the other brokers that are assigned a replica. */
+  Set<Integer> otherBrokers() {
+    Set<Integer> brokers = new TreeSet<>(context.locator().apply(spec.name()));
+    if (brokers.isEmpty()) {
+      spec.initialVoters().forEach(peer -> brokers.add(PeerIds.brokerOf(peer)));
+    }
+    brokers.remove(PeerIds.brokerOf(spec.self()));
+    return brokers;
+  }
+
+  /** Returns the log state of each given broker that responds. */
+  List<PeerLog> queryPeers(Set<Integer> brokers) throws IOException, InterruptedException {
+    return peers.states(spec.name(), brokers);
+  }
+
+  /** Returns the source's newest checkpoint, or null. */
+  Checkpoint fetchCheckpoint(PeerLog source) throws IOException, InterruptedException {
+    return peers.checkpoint(source.broker(), spec.name(), FETCH_BYTES);
+  }
+
+  /**
+   * Fetches entries and verifies the length, checksum and base offset of each.
+   *
+   * @param previousTerm term of the entry before {@code from}, or 0 at the start of the log
+   * @param baseOffset expected base offset of the first entry
+   * @return the entries, or an empty list if the source has not written them yet
+   * @throws SourceChangedException if the source's log or leadership has changed
+   */
+  List<BatchEntry> fetch(PeerLog source, long from, long previousTerm, long baseOffset) throws IOException, InterruptedException {
+    ReplicaFetchRequest request = ReplicaFetchRequest.newBuilder().setGroup(spec.name()).setFromIndex(from).setPreviousTerm(previousTerm).setLeaderTerm(source.leader() ? source.term() : 0).setMaxBytes(FETCH_BYTES).build();
+    RepairPeers.Entries response = peers.fetch(source.broker(), request);
+    if (response.changed()) {
+      throw new SourceChangedException(source, "its log or leadership has changed");
+    }
+    ByteBuffer bytes = response.batches();
+    copiedBytes.addAndGet(bytes.remaining());
+    throttle(bytes.remaining());
+
+    List<BatchEntry> entries = new ArrayList<>();
+    long offset = baseOffset;
+    for (long index = from; index < from + response.entries(); index++) {
+      int position = bytes.position();
+      long size = bytes.remaining() < BatchHeader.SIZE ? -1 : BatchHeader.sizeInBytes(bytes, position);
+      if (size < BatchHeader.SIZE || size > bytes.remaining()) {
+        throw invalidEntry(source, index, "invalid length " + size);
+      }
+      ByteBuffer batch = bytes.slice(position, (int) size);
+      if (!BatchHeader.isIntact(batch, 0)) {
+        throw invalidEntry(source, index, "checksum mismatch");
+      }
+      long actualOffset = BatchHeader.baseOffset(batch, 0);
+      if (actualOffset != offset) {
+        throw invalidEntry(source, index, "base offset " + actualOffset + ", expected " + offset);
+      }
+      offset = offsetAfter(batch);
+      entries.add(new BatchEntry(index, BatchHeader.partitionLeaderEpoch(batch, 0), batch));
+      bytes.position(position + (int) size);
+    }
+    if (bytes.hasRemaining()) {
+      throw invalidEntry(source, from + response.entries(), "not declared in the response");
+    }
+    return entries;
+  }
+
+  /** Returns the next batch's base offset. Control batches consume no offsets. */
+  static long offsetAfter(ByteBuffer batch) {
+    return BatchHeader.isControl(batch, 0) ? BatchHeader.baseOffset(batch, 0) : BatchHeader.nextOffset(batch, 0);
+  }
+
+  static IOException invalidEntry(PeerLog source, long index, String problem) {
+    return new IOException("entry " + index + " from broker " + source.broker() + ": " + problem);
+  }
+
+  private void throttle(long bytes) throws IOException {
+    if (cancelled) {
+      throw new IOException("the repair was cancelled");
+    }
+    context.throttler().await(bytes, () -> cancelled);
+  }
+
+  /** Makes current and future fetches and scans fail. */
+  void cancel() {
+    cancelled = true;
+    peers.cancel();
+  }
+
+  boolean isCancelled() {
+    return cancelled;
+  }
+
+  /** Sets the step shown by {@code cluster status}. */
+  void report(String step) {
+    status = status.toBuilder().setStep(step).setFromBroker(0).build();
+  }
+
+  void reportCopying(PeerLog source, long targetIndex) {
+    status = ResyncStatus.newBuilder().setStep("copying").setFromBroker(source.broker()).setTargetIndex(targetIndex).build();
+  }
+
+  /** Returns whether the operator accepts a log that ends at this offset, and reports it if not. */
+  boolean checkPermittedEnd(long endOffset) {
+    if (endOffset >= state().lossPermittedFrom()) {
+      return true;
+    }
+    report("waiting for an operator: only records before offset " + endOffset + " can be kept; see `partition salvage`");
+    return false;
+  }
+
+  ResyncStatus status() {
+    ResyncStatus.Builder result = status.toBuilder().setCopiedBytes(copiedBytes.get());
+    HardState state = state();
+    if (state.lossPermitted()) {
+      result.setStep(result.getStep() + " (loss is permitted from offset " + state.lossPermittedFrom() + ")");
+    }
+    PartitionLog open = log;
+    return result.setNextIndex(open == null ? 0 : open.lastIndex() + 1).build();
+  }
+}

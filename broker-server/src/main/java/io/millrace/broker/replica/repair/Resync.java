@@ -1,0 +1,203 @@
+package io.millrace.broker.replica.repair;
+import java.util.ArrayList;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.raft.storage.HardState;
+import java.io.IOException;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import io.millrace.broker.log.PartitionLog;
+import java.nio.file.Path;
+import io.millrace.broker.raft.transport.PeerIds;
+import java.util.Set;
+import io.millrace.broker.raft.message.StoredHealth;
+import java.util.concurrent.TimeUnit;
+
+import io.millrace.broker.replica.repair.RepairJob.Outcome;
+/**
+ * The repair strategy for a log that may lack acknowledged entries: keep the prefix that matches a source chosen by {@link ResyncPlanner}, then copy the rest of the source's log and its checkpoint.
+ *
+ * <p>Entries are appended normally, so an interrupted resync leaves a valid log to resume from.
+ */
+final class Resync {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Resync.class);
+
+  /** Bytes copied between fsyncs, to keep the final fsync short. */
+  private static final int SYNC_BYTES = 64 << 20;
+
+  private static final long POLL_MILLIS = 5;
+  private static final long STALL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+  private final RepairTarget target;
+  private final String name;
+  private final long stoppedNanos = System.nanoTime();
+
+  Resync(RepairTarget target) {
+    this.target = target;
+    this.name = target.spec.displayName();
+  }
+
+  /** Opens the trustworthy prefix of the local log. */
+  void openLog() throws IOException {
+    HardState state = target.state();
+    if (isIntact(state)) {
+      try {
+        target.open(true);
+      } catch (CorruptLogException e) {
+        // A joining replica has acknowledged nothing, so it has lost nothing.
+        if (!state.isJoining()) {
+          target.saveHealth(StoredHealth.STORED_NO_VOTE, "corrupt log: " + e.getMessage());
+        }
+        target.openIntactPrefix();
+      }
+    } else {
+      target.openIntactPrefix();
+    }
+    target.context.hardState().truncateAfterSyncFailure(target.spec.groupId(), target.log());
+  }
+
+  /** Returns whether at most the tail of the log is missing. */
+  private static boolean isIntact(HardState state) {
+    return state.isJoining() || state.health() == StoredHealth.STORED_SUSPECT;
+  }
+
+  Outcome attempt() throws IOException, InterruptedException {
+    ResyncPlanner.LocalLog local = describeLocalLog();
+    Set<Integer> voters = target.otherBrokers();
+    List<PeerLog> peers = new ArrayList<>(target.queryPeers(voters));
+    // Joining replicas are not members yet and have acknowledged nothing.
+    peers.stream().filter(PeerLog::joining).forEach(peer -> voters.remove(peer.broker()));
+    peers.removeIf(PeerLog::joining);
+
+    HardState state = target.state();
+    ResyncPlanner.Choice choice = ResyncPlanner.choose(local, voters, peers, state.lossPermitted());
+    PeerLog source = choice.source();
+    boolean fromLeader = source != null && source.leader();
+    if (state.isJoining() && !fromLeader) {
+      target.report("waiting for a leader to copy from");
+      return Outcome.WAIT;
+    }
+    if (source == null && !choice.complete()) {
+      target.report("waiting: " + choice.reason());
+      return Outcome.WAIT;
+    }
+    long endOffset = source == null ? target.log().logEndOffset() : source.logEndOffset();
+    if (state.lossPermitted() && !fromLeader && !target.checkPermittedEnd(endOffset)) {
+      return Outcome.WAIT;
+    }
+    if (source != null) {
+      removeDivergentEntries(local, source);
+      copyEntries(source, source.lastIndex());
+      copyCheckpoint(source);
+    }
+    return state.lossPermitted() ? acceptLocalLog() : Outcome.DONE;
+  }
+
+  /** Accepts the loss of all entries before and after the local log. */
+  Outcome acceptLocalLog() throws IOException {
+    target.checkpoints().quarantineAbove(target.log().lastIndex());
+    target.salvage.acceptLossBefore(target.log().firstIndex());
+    return Outcome.DONE;
+  }
+
+  private ResyncPlanner.LocalLog describeLocalLog() throws IOException {
+    PartitionLog log = target.log();
+    return new ResyncPlanner.LocalLog(PeerIds.brokerOf(target.spec.self()), isIntact(target.state()), target.state().term(), System.nanoTime() - stoppedNanos > target.context.leaseNanos(), log.firstIndex(), log.lastIndex(), ReplicaSource.lastTerm(target.context.disk(), log), log.epochs());
+  }
+
+  private void removeDivergentEntries(ResyncPlanner.LocalLog local, PeerLog source) throws IOException {
+    long common = ResyncPlanner.lastCommonIndex(local, source);
+    if (ResyncPlanner.needsReset(local, source, common)) {
+      resetLog(local, source);
+      return;
+    }
+    target.checkpoints().quarantineAbove(common);
+    if (common < local.lastIndex()) {
+      LOG.warn("{}: entries after index {} differ from broker {}", name, common, source.broker());
+      if (local.intact()) {
+        target.log().truncateSuffix(common); // Never committed (Raft section 5.3).
+      } else {
+        target.quarantineFrom(common + 1); // Possibly committed, so keep the files.
+      }
+    }
+  }
+
+  /** Replaces the log with an empty one that starts where the source's log starts. */
+  private void resetLog(ResyncPlanner.LocalLog local, PeerLog source) throws IOException {
+    target.checkpoints().quarantineAbove(-1);
+    PartitionLog log = target.log();
+    if (log.lastIndex() < log.firstIndex() && log.firstIndex() == source.firstIndex() && log.logEndOffset() == source.firstOffset()) {
+      return; // An earlier attempt has already reset it.
+    }
+    LOG.info("{}: resetting the log to start at index {}", name, source.firstIndex());
+    Path quarantine = log.reset(source.firstIndex(), source.firstOffset());
+    if (quarantine != null && ResyncPlanner.isOutdated(local, source)) {
+      Disk disk = target.context.disk();
+      for (Path file : disk.list(quarantine)) {
+        disk.delete(file);
+      }
+      disk.delete(quarantine);
+      disk.syncDirectory(log.directory());
+    }
+  }
+
+  private void copyEntries(PeerLog source, long lastIndex) throws IOException, InterruptedException {
+    target.reportCopying(source, lastIndex);
+    PartitionLog log = target.log();
+    DiskSpace space = target.context.diskSpace();
+    long unsyncedBytes = 0;
+    while (log.lastIndex() < lastIndex) {
+      if (space.level() == DiskSpace.Level.CRITICAL) {
+        throw new IOException("the disk is full, " + space.freeBytes() + " bytes are free");
+      }
+      List<BatchEntry> entries = fetchNext(source, log);
+      unsyncedBytes += entries.stream().mapToLong(entry -> entry.batch().remaining()).sum();
+      log.append(entries);
+      if (unsyncedBytes >= SYNC_BYTES) {
+        log.sync();
+        unsyncedBytes = 0;
+      }
+    }
+  }
+
+  /** Fetches the next entries, waiting if the leader has proposed but not yet written them. */
+  private List<BatchEntry> fetchNext(PeerLog source, PartitionLog log) throws IOException, InterruptedException {
+    long last = log.lastIndex();
+    long startNanos = System.nanoTime();
+    while (System.nanoTime() - startNanos < STALL_TIMEOUT_NANOS) {
+      List<BatchEntry> entries = target.fetch(source, last + 1, log.termAt(last), log.logEndOffset());
+      if (!entries.isEmpty()) {
+        return entries;
+      }
+      Thread.sleep(POLL_MILLIS);
+    }
+    throw new SourceChangedException(source, "it has not written entry " + (last + 1));
+  }
+
+  /** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
+  private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
+    PartitionLog log = target.log();
+    Checkpoint checkpoint = target.fetchCheckpoint(source);
+    if (checkpoint == null) {
+      if (log.firstIndex() > 1) {
+        throw new SourceChangedException(source, "it has no checkpoint for the deleted log prefix");
+      }
+      return;
+    }
+    copyEntries(source, checkpoint.getIndex());
+    if (!ReplicaSource.matches(checkpoint, log)) {
+      throw new SourceChangedException(source, "its checkpoint does not match the copied log");
+    }
+    CheckpointStore store = target.checkpoints();
+    if (store.newestIndex() < checkpoint.getIndex()) {
+      log.sync();
+      store.write(checkpoint);
+    }
+  }
+}
