@@ -1,45 +1,48 @@
 package io.millrace.broker.admin;
-import java.util.ArrayList;
-import java.time.temporal.ChronoUnit;
-import io.millrace.common.ErrorCode;
-import io.millrace.broker.raft.GroupMembers;
-import java.io.IOException;
-import java.time.Instant;
-import java.util.List;
-import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.replica.LocalRaftGroups;
-import java.util.Locale;
-import java.util.Map;
+
+import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataResults;
-import io.millrace.broker.cluster.MetadataService;
-import io.millrace.common.MillraceException;
-import java.util.OptionalLong;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.protocol.message.PartitionSalvageRequest;
-import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.raft.GroupMembers;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.LocalRaftGroups;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.repair.RepairJob;
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.PartitionSalvageRequest;
+import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
-import io.millrace.broker.replica.repair.RepairJob;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.broker.replica.ReplicaManager;
-import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.message.ReplicaStateResponse;
+import java.io.IOException;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.OptionalLong;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
-import io.millrace.broker.cluster.metadata.TopicEntry;
 import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
 
 /**
- * Executes the operator commands that discard data: {@code replica rebuild}, {@code partition salvage} and {@code partition recover}. Each throws a {@link MillraceException} if a safety check rejects it.
+ * Executes the operator commands that discard data: {@code replica rebuild}, {@code partition
+ * salvage} and {@code partition recover}. Each throws a {@link MillraceException} if a safety check
+ * rejects it.
  *
  * <p>Threading: thread-safe. Commands block while they wait for other brokers.
  */
@@ -59,7 +62,13 @@ public final class ReplicaAdmin {
   private final LocalRaftGroups groups;
   private final ReplicaSource source;
 
-  public ReplicaAdmin(LocalBroker identity, MetadataGroup metadataGroup, MetadataService metadata, ReplicaManager replicas, LocalRaftGroups groups, ReplicaSource source) {
+  public ReplicaAdmin(
+      LocalBroker identity,
+      MetadataGroup metadataGroup,
+      MetadataService metadata,
+      ReplicaManager replicas,
+      LocalRaftGroups groups,
+      ReplicaSource source) {
     this.clusterId = identity.clusterId();
     this.brokerId = identity.id();
     this.metadataGroup = metadataGroup;
@@ -73,7 +82,9 @@ public final class ReplicaAdmin {
   public RebuildReplicaResponse rebuild(RebuildReplicaRequest request) throws IOException {
     RaftGroupId id = resolve(request.getTopic(), request.getPartition());
     PartitionEntry assignment = metadata.state().group(id);
-    if (assignment == null || assignment.onBroker(brokerId) == null || !replicas.has(id.groupName())) {
+    if (assignment == null
+        || assignment.onBroker(brokerId) == null
+        || !replicas.has(id.groupName())) {
       throw rejected("broker %d has no replica of %s", brokerId, nameOf(id));
     }
     transferIfLeader(id, awaitInSyncMajority(id, assignment));
@@ -102,7 +113,7 @@ public final class ReplicaAdmin {
         ReplicaStateResponse state = states.get(voter);
         if (state == null) {
           problems.add("broker " + voter + " is unreachable");
-        } else if (!state.getVotes() || !state.getWhole()) {
+        } else if (!state.getVotes() || !state.getIntact()) {
           problems.add("broker " + voter + " is being repaired");
         } else if (required.isEmpty()) {
           problems.add("broker " + voter + " has no leader");
@@ -116,7 +127,12 @@ public final class ReplicaAdmin {
         return inSync.get(0);
       }
       if (problems.isEmpty() || !pause(startNanos, CATCH_UP_TIMEOUT_MILLIS)) {
-        throw rejected("without broker %d, only %d of %d replicas are in sync, but a majority is needed: %s", brokerId, inSync.size(), voters.size(), problems.isEmpty() ? "there are no others" : String.join(", ", problems));
+        throw rejected(
+            "without broker %d, only %d of %d replicas are in sync, but a majority is needed: %s",
+            brokerId,
+            inSync.size(),
+            voters.size(),
+            problems.isEmpty() ? "there are no others" : String.join(", ", problems));
       }
     }
   }
@@ -127,7 +143,10 @@ public final class ReplicaAdmin {
     if (local != null) {
       return OptionalLong.of(local.appliedIndex());
     }
-    return queryPeers(id, assignment).values().stream().filter(ReplicaStateResponse::getLeads).mapToLong(ReplicaStateResponse::getLastIndex).max();
+    return queryPeers(id, assignment).values().stream()
+        .filter(ReplicaStateResponse::getLeads)
+        .mapToLong(ReplicaStateResponse::getLastIndex)
+        .max();
   }
 
   private void transferIfLeader(RaftGroupId id, int successor) {
@@ -163,9 +182,12 @@ public final class ReplicaAdmin {
   }
 
   /**
-   * Recovers a Raft group that has permanently lost a majority of its voters. The replica with the most up-to-date log becomes the only member. All others are replaced, even live ones, so that returning replicas cannot form a second quorum.
+   * Recovers a Raft group that has permanently lost a majority of its voters. The replica with the
+   * most up-to-date log becomes the only member. All others are replaced, even live ones, so that
+   * returning replicas cannot form a second quorum.
    *
-   * <p>This can lose acknowledged records. The request must therefore name the cluster and every unreachable broker. Without a cluster id, it is a dry run.
+   * <p>This can lose acknowledged records. The request must therefore name the cluster and every
+   * unreachable broker. Without a cluster id, it is a dry run.
    */
   public RecoverGroupResponse recover(RecoverGroupRequest request) throws IOException {
     RaftGroupId id = resolve(request.getTopic(), request.getPartition());
@@ -198,14 +220,20 @@ public final class ReplicaAdmin {
         throw rejected("this is cluster %s, not %s", clusterId, request.getClusterId());
       }
       survivors.requireDeclaredLost(request.getLostList());
-      MetadataCommand command = MetadataCommands.lossAccepted(id, member, survivor.getTerm(), assignment.lastIdx(), notice);
+      MetadataCommand command =
+          MetadataCommands.lossAccepted(
+              id, member, survivor.getTerm(), assignment.lastIdx(), notice);
       if (id.isMetadata()) {
         recoverMetadata(member.broker(), command);
       } else {
         submit(command);
       }
     }
-    return RecoverGroupResponse.newBuilder().addAllHeld(assignment.replicas().stream().map(survivors::describe).toList()).setChosen(member.broker()).setText(notice).build();
+    return RecoverGroupResponse.newBuilder()
+        .addAllHeld(assignment.replicas().stream().map(survivors::describe).toList())
+        .setChosen(member.broker())
+        .setText(notice)
+        .build();
   }
 
   /** Forces local leadership first, because the metadata group must commit its own recovery. */
@@ -264,11 +292,14 @@ public final class ReplicaAdmin {
     }
     TopicEntry topic = metadata.state().topic(topicName);
     if (topic == null) {
-      throw new MillraceException(ErrorCode.UNKNOWN_TOPIC, "topic " + topicName + " does not exist; see `topic list`");
+      throw new MillraceException(
+          ErrorCode.UNKNOWN_TOPIC, "topic " + topicName + " does not exist; see `topic list`");
     }
     if (topic.partition(partition) == null) {
       int last = topic.partitions().size() - 1;
-      throw new MillraceException(ErrorCode.UNKNOWN_PARTITION, "topic " + topicName + " has partitions 0 to " + last + ", not " + partition);
+      throw new MillraceException(
+          ErrorCode.UNKNOWN_PARTITION,
+          "topic " + topicName + " has partitions 0 to " + last + ", not " + partition);
     }
     return new RaftGroupId(topic.id(), partition);
   }

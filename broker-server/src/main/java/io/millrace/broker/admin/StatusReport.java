@@ -21,7 +21,6 @@ import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.protocol.message.SegmentStatus;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -37,7 +36,18 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
  */
-public final class StatusReport {
+public record StatusReport(
+    MetadataGroup metadataGroup,
+    ReplicaManager replicas,
+    RaftTransport peerRequests,
+    LocalPartitions partitions,
+    PartitionEnvironment environment,
+    FetchCoordinator fetches,
+    GroupRetention groupRetention,
+    DiskSpace diskSpace,
+    Supplier<List<Integer>> unreachedPeers,
+    UnaryOperator<String> changes,
+    Supplier<List<Gauge>> networkGauges) {
 
   private static final Logger LOG = LoggerFactory.getLogger(StatusReport.class);
 
@@ -45,45 +55,6 @@ public final class StatusReport {
   static final int MAX_GROUP_GAUGES = 100;
 
   static final String RETENTION_LEFT = "groups.retention.left.millis";
-
-  private final MetadataGroup metadataGroup;
-  private final ReplicaManager replicas;
-  private final RaftTransport peerRequests;
-  private final LocalPartitions partitions;
-  private final PartitionEnvironment environment;
-  private final FetchCoordinator fetches;
-  private final GroupRetention groupRetention;
-  private final DiskSpace diskSpace;
-
-  private final Supplier<List<Integer>> unreachedPeers;
-  private final UnaryOperator<String> changes;
-  private final Supplier<List<Gauge>> networkGauges;
-
-  public StatusReport(
-      MetadataGroup metadataGroup,
-      ReplicaManager replicas,
-      RaftTransport peerRequests,
-      LocalPartitions partitions,
-      PartitionEnvironment environment,
-      FetchCoordinator fetches,
-      GroupRetention groupRetention,
-      DiskSpace diskSpace,
-      Supplier<List<Integer>> unreachedPeers,
-      UnaryOperator<String> changes,
-      Supplier<List<Gauge>> networkGauges) {
-    this.metadataGroup = metadataGroup;
-    this.replicas = replicas;
-    this.peerRequests = peerRequests;
-    this.partitions = partitions;
-    this.environment = environment;
-    this.fetches = fetches;
-    this.groupRetention = groupRetention;
-    this.diskSpace = diskSpace;
-
-    this.unreachedPeers = unreachedPeers;
-    this.changes = changes;
-    this.networkGauges = networkGauges;
-  }
 
   public int metadataLeader() {
     return metadataGroup.leader();
@@ -113,7 +84,9 @@ public final class StatusReport {
     if (topic != null) {
       status.setTopic(topic);
     }
-    if (view.repair() != null) { status.setResync(view.repair().status()); }
+    if (view.repair() != null) {
+      status.setResync(view.repair().status());
+    }
     Replica running = view.running();
     if (running != null) {
       PartitionLog log = running.log();
@@ -174,10 +147,10 @@ public final class StatusReport {
 
   private static ReplicaHealth health(StoredHealth health) {
     return switch (health) {
-      case STORED_DAMAGED -> ReplicaHealth.HEALTH_CORRUPT;
+      case STORED_CORRUPT -> ReplicaHealth.HEALTH_CORRUPT;
       case STORED_NO_VOTE, STORED_SUSPECT -> ReplicaHealth.HEALTH_NO_VOTE;
       case STORED_REPLACED -> ReplicaHealth.HEALTH_REPLACED;
-      case STORED_JOINS -> ReplicaHealth.HEALTH_JOINING;
+      case STORED_JOINING -> ReplicaHealth.HEALTH_JOINING;
       default -> ReplicaHealth.HEALTH_OK;
     };
   }

@@ -1,31 +1,39 @@
 package io.millrace.broker.admin;
-import java.util.stream.Collectors;
-import java.util.Comparator;
+
+import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.protocol.message.EntryRange;
+import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.SurvivingReplica;
+import io.millrace.protocol.message.TermStart;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.raft.transport.PeerIds;
-import io.millrace.broker.cluster.metadata.RaftMember;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.Set;
-import io.millrace.protocol.message.TermStart;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /**
- * Decides whether a Raft group needs unsafe recovery and which replica it should continue from. Has no side effects.
+ * Decides whether a Raft group needs unsafe recovery and which replica it should continue from. Has
+ * no side effects.
  *
  * @param name the group's name in messages
  * @param assignment the replicas that the metadata lists
  * @param states the state of each reachable replica, ordered by broker id
  */
-record SurvivingReplicas(String name, PartitionEntry assignment, Map<Integer, ReplicaStateResponse> states) {
+record SurvivingReplicas(
+    String name, PartitionEntry assignment, Map<Integer, ReplicaStateResponse> states) {
 
   /** Orders logs as elections do (Raft section 5.4.1), preferring an intact log on a tie. */
-  private static final Comparator<ReplicaStateResponse> BY_RECENCY = Comparator.comparing(UsableEnd::of, Comparator.comparingLong(UsableEnd::term).thenComparingLong(UsableEnd::index)).thenComparing(ReplicaStateResponse::getWhole);
+  private static final Comparator<ReplicaStateResponse> BY_RECENCY =
+      Comparator.comparing(
+              UsableEnd::of,
+              Comparator.comparingLong(UsableEnd::term).thenComparingLong(UsableEnd::index))
+          .thenComparing(ReplicaStateResponse::getIntact);
 
   /** The last entry before any corruption, and the offset that follows it. */
   private record UsableEnd(long term, long index, long offset) {
@@ -50,34 +58,64 @@ record SurvivingReplicas(String name, PartitionEntry assignment, Map<Integer, Re
   }
 
   private Optional<ReplicaStateResponse> stateOf(ReplicaEntry replica) {
-    return Optional.ofNullable(states.get(replica.broker())).filter(state -> memberOf(state).equals(RaftMember.of(replica)));
+    return Optional.ofNullable(states.get(replica.broker()))
+        .filter(state -> memberOf(state).equals(RaftMember.of(replica)));
   }
 
-  HeldReplica describe(ReplicaEntry replica) {
-    HeldReplica.Builder held = HeldReplica.newBuilder().setBroker(replica.broker()).setReplica(RaftMember.of(replica).toString());
-    stateOf(replica).ifPresent(state -> held.setAnswers(true).setWhole(state.getWhole()).setTerm(state.getTerm()).setLastIndex(state.getLastIndex()).setLastTerm(state.getLastTerm()).setLogStartOffset(state.getFirstOffset()).setLogEndOffset(state.getLogEndOffset()));
+  SurvivingReplica describe(ReplicaEntry replica) {
+    SurvivingReplica.Builder held =
+        SurvivingReplica.newBuilder()
+            .setBroker(replica.broker())
+            .setReplica(RaftMember.of(replica).toString());
+    stateOf(replica)
+        .ifPresent(
+            state ->
+                held.setReachable(true)
+                    .setIntact(state.getIntact())
+                    .setTerm(state.getTerm())
+                    .setLastIndex(state.getLastIndex())
+                    .setLastTerm(state.getLastTerm())
+                    .setLogStartOffset(state.getFirstOffset())
+                    .setLogEndOffset(state.getLogEndOffset()));
     return held.build();
   }
 
   /** Throws if the group has a leader or can elect one. */
   void requireQuorumLost() {
-    states.forEach((broker, state) -> {
-      if (state.getLeads()) {
-        throw ReplicaAdmin.rejected("%s is led by broker %d and needs no recovery", name, broker);
-      }
-    });
+    states.forEach(
+        (broker, state) -> {
+          if (state.getLeads()) {
+            throw ReplicaAdmin.rejected(
+                "%s is led by broker %d and needs no recovery", name, broker);
+          }
+        });
     // The assignment differs from the Raft configuration only during a reassignment.
-    long voting = assignment.replicas().stream().filter(replica -> replica.role() != ReplicaEntry.Role.LEARNER).flatMap(replica -> stateOf(replica).stream()).filter(ReplicaStateResponse::getVotes).count();
+    long voting =
+        assignment.replicas().stream()
+            .filter(replica -> replica.role() != ReplicaEntry.Role.LEARNER)
+            .flatMap(replica -> stateOf(replica).stream())
+            .filter(ReplicaStateResponse::getVotes)
+            .count();
     int voters = assignment.voters().size();
     if (assignment.soleSurvivor() == null && voting > voters / 2) {
-      throw ReplicaAdmin.rejected("%d of %d replicas of %s are voting and can elect a leader; see `cluster status`", voting, voters, name);
+      throw ReplicaAdmin.rejected(
+          "%d of %d replicas of %s are voting and can elect a leader; see `cluster status`",
+          voting, voters, name);
     }
   }
 
   /** Returns the member with the most up-to-date log. Voters win ties against learners. */
   ReplicaStateResponse chooseSurvivor() {
-    Comparator<ReplicaStateResponse> preference = BY_RECENCY.thenComparing(state -> entryOf(state).role() != ReplicaEntry.Role.LEARNER);
-    return states.values().stream().filter(state -> !state.getJoins() && entryOf(state) != null).max(preference).orElseThrow(() -> ReplicaAdmin.rejected("no reachable broker has a log of %s; if all are lost, use `topic delete`", name));
+    Comparator<ReplicaStateResponse> preference =
+        BY_RECENCY.thenComparing(state -> entryOf(state).role() != ReplicaEntry.Role.LEARNER);
+    return states.values().stream()
+        .filter(state -> !state.getJoins() && entryOf(state) != null)
+        .max(preference)
+        .orElseThrow(
+            () ->
+                ReplicaAdmin.rejected(
+                    "no reachable broker has a log of %s; if all are lost, use `topic delete`",
+                    name));
   }
 
   private ReplicaEntry entryOf(ReplicaStateResponse state) {
@@ -90,7 +128,9 @@ record SurvivingReplicas(String name, PartitionEntry assignment, Map<Integer, Re
     Set<Integer> undeclared = unreachable();
     undeclared.removeAll(lost);
     if (!undeclared.isEmpty()) {
-      throw ReplicaAdmin.rejected("broker %s is unreachable and may have newer records; start it or list it in --lost", undeclared);
+      throw ReplicaAdmin.rejected(
+          "broker %s is unreachable and may have newer records; start it or list it in --lost",
+          undeclared);
     }
     for (int broker : lost) {
       if (states.containsKey(broker)) {
@@ -110,7 +150,7 @@ record SurvivingReplicas(String name, PartitionEntry assignment, Map<Integer, Re
     }
     if (survivor.getCorruptCount() > 0) {
       text.append("; the next entry cannot be read, so the rest of the log is quarantined");
-    } else if (!survivor.getWhole()) {
+    } else if (!survivor.getIntact()) {
       text.append("; this log had already lost entries");
     }
     if (!unreachable().isEmpty()) {
@@ -120,6 +160,10 @@ record SurvivingReplicas(String name, PartitionEntry assignment, Map<Integer, Re
   }
 
   private Set<Integer> unreachable() {
-    return assignment.replicas().stream().filter(replica -> !replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY)).map(ReplicaEntry::broker).filter(broker -> !states.containsKey(broker)).collect(Collectors.toCollection(TreeSet::new));
+    return assignment.replicas().stream()
+        .filter(replica -> !replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY))
+        .map(ReplicaEntry::broker)
+        .filter(broker -> !states.containsKey(broker))
+        .collect(Collectors.toCollection(TreeSet::new));
   }
 }

@@ -1,15 +1,11 @@
 package io.millrace.broker.raft;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.util.Objects;
 
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
-import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.Task;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.Checkpoint;
@@ -19,16 +15,17 @@ import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardStateMetaStorage;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.PeerIds;
-import io.millrace.broker.replica.repair.ReplicaSource;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -50,8 +47,6 @@ public final class Replica implements RaftGroup {
 
   /** A disk operation that takes longer than this counts as hung. */
   private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
-
-
 
   private final RaftContext context;
   private final ReplicaSpec spec;
@@ -88,25 +83,31 @@ public final class Replica implements RaftGroup {
         new ReplicaMembers(spec, node, metaStorage::getTerm, configurations, context.network());
   }
 
-/**
- * Restores the state machine and joins the Raft group. Takes ownership of the log, and closes it if the start fails.
- *
- * @param onFailure called at most once, on any thread, with the reason the replica must stop
- * @throws CorruptLogException if the entries after the checkpoint are unreadable
- */
-public static Replica start(RaftContext context, ReplicaSpec spec, ReplicaFiles files, StateMachineFactory factory, Consumer<String> onFailure) throws IOException {
-Replica replica = new Replica(context, spec, files.log(), factory, onFailure);
-try {
-replica.startNode(files.checkpoints(), files.checkpoint());
-return replica;
-} catch (IOException | RuntimeException e) {
-replica.closeLog();
-throw e;
-}
-}
-
-  private void startNode(CheckpointStore checkpoints, Checkpoint checkpoint)
+  /**
+   * Restores the state machine and joins the Raft group. Takes ownership of the log, and closes it
+   * if the start fails.
+   *
+   * @param onFailure called at most once, on any thread, with the reason the replica must stop
+   * @throws CorruptLogException if the entries after the checkpoint are unreadable
+   */
+  public static Replica start(
+      RaftContext context,
+      ReplicaSpec spec,
+      ReplicaFiles files,
+      StateMachineFactory factory,
+      Consumer<String> onFailure)
       throws IOException {
+    Replica replica = new Replica(context, spec, files.log(), factory, onFailure);
+    try {
+      replica.startNode(files.checkpoints(), files.checkpoint());
+      return replica;
+    } catch (IOException | RuntimeException e) {
+      replica.closeLog();
+      throw e;
+    }
+  }
+
+  private void startNode(CheckpointStore checkpoints, Checkpoint checkpoint) throws IOException {
     JRaftRuntime.ensureStarted();
     JRaftRuntime.registerEndpoint(spec.self().getEndpoint());
     stateMachine = factory.create(this, log);
@@ -122,7 +123,7 @@ throw e;
             stateMachine::checkpoint,
             System::currentTimeMillis,
             this::storageFailed);
-    
+
     SegmentLogStorage storage =
         new SegmentLogStorage(
             spec.displayName(),
@@ -136,19 +137,21 @@ throw e;
         new PrefixTruncator(
             spec.displayName(), log, storage, snapshots, checkpoints, checkpointer, configurations);
     bridge = new StateMachineBridge(this, stateMachine, factory, checkpointer, truncator);
-storage.load();
-if (checkpoint != null) { bridge.restore(checkpoint); }
-if (!node.init(options(storage, snapshots))) {
-// Do not join: that would hang for a node that failed to initialize.
-node.shutdown();
-throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
-}
-AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverged);
+    storage.load();
+    if (checkpoint != null) {
+      bridge.restore(checkpoint);
+    }
+    if (!node.init(options(storage, snapshots))) {
+      // Do not join: that would hang for a node that failed to initialize.
+      node.shutdown();
+      throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
+    }
+    AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverged);
     context
         .requests()
         .add(
             spec.groupId(),
-            new NodeMessages(spec.self(), node, guard, new SnapshotView(), context.diskSpace()));
+            new NodeMessages(spec.self(), node, guard, new GuardView(), context.diskSpace()));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),
@@ -178,7 +181,19 @@ AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverge
     return options;
   }
 
-  private final class GuardView implements AppendEntriesGuard.Applied {
+  private final class GuardView implements AppendEntriesGuard.Applied, InstallSnapshotGuard.Log {
+    @Override
+    public boolean has(long index, long term) {
+      // Only committed entries are removed from the start of the log.
+      return index < log.firstIndex() || log.termAt(index) == term;
+    }
+
+    @Override
+    public void tooFarBehind(String reason) {
+      // The log is intact, but the leader has deleted the entries that follow it.
+      stopWith(reason, StoredHealth.STORED_SUSPECT);
+    }
+
     @Override
     public long appliedIndex() {
       return node.getLastAppliedLogIndex();
@@ -200,67 +215,55 @@ AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverge
     }
   }
 
-  private final class SnapshotView implements InstallSnapshotGuard.Log {
-    @Override
-    public boolean has(long index, long term) {
-      // Only committed entries are removed from the start of the log.
-      return index < log.firstIndex() || log.termAt(index) == term;
-    }
-
-    @Override
-    public long currentTerm() {
-      return metaStorage.getTerm();
-    }
-
-    @Override
-    public void tooFarBehind(String reason) {
-      // The log is intact, but the leader has deleted the entries that follow it.
-      stopWith(reason, StoredHealth.STORED_SUSPECT);
-    }
-  }
-
   @Override
   public void reportCorruption(CorruptLogException corruption) {
     storageFailed(corruption);
   }
 
-/** Fails the replica after a log error. Corruption also marks it for repair. */
-public void storageFailed(Exception cause) {
-if (cause instanceof CorruptLogException corruption) {
-String reason = "corrupt log: " + cause.getMessage();
-fail(reason, cause, store -> store.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
-} else {
-fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, store -> {});
-}
-}
+  /** Fails the replica after a log error. Corruption also marks it for repair. */
+  public void storageFailed(Exception cause) {
+    if (cause instanceof CorruptLogException corruption) {
+      String reason = "corrupt log: " + cause.getMessage();
+      fail(
+          reason,
+          cause,
+          store -> store.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
+    } else {
+      fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, store -> {});
+    }
+  }
 
   private void diverged(String reason) {
     stopWith(reason, StoredHealth.STORED_NO_VOTE);
   }
 
-/** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
-void fatalError(Error error) {
-context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
-}
+  /** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
+  void fatalError(Error error) {
+    context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
+  }
 
-private void stopWith(String reason, StoredHealth health) {
-fail(reason, null, store -> store.saveHealth(spec.groupId(), health, reason));
-}
+  private void stopWith(String reason, StoredHealth health) {
+    fail(reason, null, store -> store.saveHealth(spec.groupId(), health, reason));
+  }
 
   private interface HealthChange {
     void saveTo(HardStateStore store) throws IOException;
   }
 
-private void fail(String reason, Exception cause, HealthChange health) {
-if (!failed.compareAndSet(false, true)) { return; }
-LOG.error("{}: stopping the replica: {}", name(), reason, cause);
-try { health.saveTo(context.hardState()); } catch (IOException e) {
-LOG.error("{}: failed to persist the replica's health", name(), e);
-}
-stateMachine.failed(reason);
-factory.leaderStopped();
-onFailure.accept(reason);
-}
+  private void fail(String reason, Exception cause, HealthChange health) {
+    if (!failed.compareAndSet(false, true)) {
+      return;
+    }
+    LOG.error("{}: stopping the replica: {}", name(), reason, cause);
+    try {
+      health.saveTo(context.hardState());
+    } catch (IOException e) {
+      LOG.error("{}: failed to persist the replica's health", name(), e);
+    }
+    stateMachine.failed(reason);
+    factory.leaderStopped();
+    onFailure.accept(reason);
+  }
 
   /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
   public void stepDownAndRestart(String reason) {
@@ -326,8 +329,6 @@ onFailure.accept(reason);
         new CorruptLogException(
             spec.directory(),
             first - 1,
-            first - 1,
-            true,
             "the log starts at offset " + offset + ", but earlier records should still exist"));
     return true;
   }
@@ -347,11 +348,15 @@ onFailure.accept(reason);
     joinNode();
     truncator.stop();
     closeLog();
-}
+  }
 
-private void closeLog() {
-try { log.close(); } catch (IOException e) { LOG.warn("{}: failed to close the log: {}", name(), e.getMessage()); }
-factory.stopped();
+  private void closeLog() {
+    try {
+      log.close();
+    } catch (IOException e) {
+      LOG.warn("{}: failed to close the log: {}", name(), e.getMessage());
+    }
+    factory.stopped();
   }
 
   private void joinNode() {
@@ -366,8 +371,6 @@ factory.stopped();
   public String name() {
     return spec.displayName();
   }
-
-
 
   void setLeader(int brokerId) {
     leader = brokerId;
@@ -392,19 +395,22 @@ factory.stopped();
     leaderTerm = 0;
   }
 
-/** Returns the term in which this replica is the leader and has quorum contact, or 0. */
-public long confirmedLeaderTerm() {
-long term = leaderTerm;
-return term != 0 && members.hasQuorumContact(term) ? term : 0;
-}
+  /** Returns the term in which this replica is the leader and has quorum contact, or 0. */
+  public long confirmedLeaderTerm() {
+    long term = leaderTerm;
+    return term != 0 && members.hasQuorumContact(term) ? term : 0;
+  }
 
-/** Returns the last log index, including entries that are not written yet. */
-public long lastProposedIndex() { return node.getLastLogIndex(); }
+  /** Returns the last log index, including entries that are not written yet. */
+  public long lastProposedIndex() {
+    return node.getLastLogIndex();
+  }
 
-/** Returns the latest configuration entry, or an empty one with index 0. */
-public ConfigurationAt latestConfiguration() {
-return Objects.requireNonNullElse(configurations.newest(), ConfigurationAt.getDefaultInstance());
-}
+  /** Returns the latest configuration entry, or an empty one with index 0. */
+  public ConfigurationAt latestConfiguration() {
+    return Objects.requireNonNullElse(
+        configurations.newest(), ConfigurationAt.getDefaultInstance());
+  }
 
   @Override
   public boolean isLeader() {
@@ -528,8 +534,6 @@ return Objects.requireNonNullElse(configurations.newest(), ConfigurationAt.getDe
   public ReplicaSpec spec() {
     return spec;
   }
-
-
 
   public PartitionLog log() {
     return log;

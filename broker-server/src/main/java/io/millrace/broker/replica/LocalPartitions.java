@@ -1,13 +1,12 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.common.BrokerExecutors;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -27,7 +26,6 @@ import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -37,7 +35,6 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 
 /**
@@ -52,7 +49,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   /** Directories are created in parallel so that the file system can combine their fsyncs. */
   private static final int CREATE_THREADS = 8;
 
-  private final BrokerExecutors executors; private final int brokerId;
+  private final BrokerExecutors executors;
+  private final int brokerId;
   private final String clusterId;
   private final ReplicaDirectories directories;
   private final ReplicaManager replicas;
@@ -65,7 +63,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final Map<String, String> topicNames = new ConcurrentHashMap<>();
   private volatile Consumer<String> changed = group -> {};
 
-  public LocalPartitions(BrokerExecutors executors,
+  public LocalPartitions(
+      BrokerExecutors executors,
       String clusterId,
       ReplicaDirectories directories,
       ReplicaManager replicas,
@@ -73,7 +72,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       PartitionEnvironment environment,
       LeaderDirectory leaders,
       MetadataService metadata) {
-    this.executors = executors; this.brokerId = executors.brokerId();
+    this.executors = executors;
+    this.brokerId = executors.brokerId();
     this.clusterId = clusterId;
     this.directories = directories;
     this.replicas = replicas;
@@ -173,7 +173,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
       hardState.saveHealth(
           id.groupName(),
-          StoredHealth.STORED_JOINS,
+          StoredHealth.STORED_JOINING,
           "joining the partition; the log has not been copied yet");
     }
     directories.create(id);
@@ -184,7 +184,10 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     Map<ReplicaId, Exception> failures = new ConcurrentHashMap<>();
     ExecutorService threads = executors.newPool("create-replicas", CREATE_THREADS);
     try {
-      ids.stream().map(id -> CompletableFuture.runAsync(() -> createOne(id, failures), threads)).toList().forEach(CompletableFuture::join);
+      ids.stream()
+          .map(id -> CompletableFuture.runAsync(() -> createOne(id, failures), threads))
+          .toList()
+          .forEach(CompletableFuture::join);
     } finally {
       threads.shutdown();
     }
@@ -205,9 +208,16 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     started.put(id.groupName(), id);
     topicNames.put(id.groupName(), replica.topic());
     TopicSettings topic = replica.settings();
-var partitionId = new PartitionId(id.topicId(), id.partition(), replica.topic());
-var settings = PartitionSettings.of(topic.getMaxRecordBytes(), topic.getMaxPartitionBytes());
-replicas.start(specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()), new PartitionFactory(new RaftGroupId(id.topicId(), id.partition()), (group, log) -> new Partition(partitionId, settings, environment, group, log), leaders, serving, () -> changed.accept(id.groupName())));
+    var partitionId = new PartitionId(id.topicId(), id.partition(), replica.topic());
+    var settings = PartitionSettings.of(topic.getMaxRecordBytes(), topic.getMaxPartitionBytes());
+    replicas.start(
+        specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()),
+        new PartitionFactory(
+            new RaftGroupId(id.topicId(), id.partition()),
+            (group, log) -> new Partition(partitionId, settings, environment, group, log),
+            leaders,
+            serving,
+            () -> changed.accept(id.groupName())));
   }
 
   /**
@@ -223,11 +233,17 @@ replicas.start(specOf(id, replica.topic(), logConfig(topic), replica.initialVote
     return started.get(groupName);
   }
 
-
-
-private ReplicaSpec specOf(ReplicaId id, String topic, LogConfig config, List<Integer> voters) {
-return new ReplicaSpec(id.groupName(), id.groupName(), topic + "-" + id.partition(), directories.of(id), new LogIdentity(clusterId, id.topicId(), id.partition()), config, PeerIds.of(brokerId, id.idx()), voters.stream().map(voter -> PeerIds.of(voter, 0)).toList());
-}
+  private ReplicaSpec specOf(ReplicaId id, String topic, LogConfig config, List<Integer> voters) {
+    return new ReplicaSpec(
+        id.groupName(),
+        id.groupName(),
+        topic + "-" + id.partition(),
+        directories.of(id),
+        new LogIdentity(clusterId, id.topicId(), id.partition()),
+        config,
+        PeerIds.of(brokerId, id.idx()),
+        voters.stream().map(voter -> PeerIds.of(voter, 0)).toList());
+  }
 
   static LogConfig logConfig(TopicSettings settings) {
     FsyncPolicy policy =
@@ -315,7 +331,7 @@ return new ReplicaSpec(id.groupName(), id.groupName(), topic + "-" + id.partitio
   public void markNotStarted(ReplicaId id, String topic, String reason) {
     topicNames.put(id.groupName(), topic);
     LogConfig config = new LogConfig(FsyncPolicy.ALWAYS, 0, LogConfig.DEFAULT_SEGMENT_BYTES);
-replicas.markNotStarted(specOf(id, topic, config, List.of()), reason);
+    replicas.markNotStarted(specOf(id, topic, config, List.of()), reason);
   }
 
   @Override

@@ -1,19 +1,19 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.raft.transport.PeerIds;
-import io.millrace.broker.datadir.RaftDirectory;
-import io.millrace.broker.raft.RaftGroup;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.raft.ReplicaStateMachine;
 
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.Executor;
@@ -21,9 +21,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This broker's replica of the metadata group. An initial voter has replica index 0. A broker that joins later, or whose replica was replaced, receives a higher index when it registers and then copies the log from the leader. The index is stored in {@code raft/meta-replica}.
+ * This broker's replica of the metadata group. An initial voter has replica index 0. A broker that
+ * joins later, or whose replica was replaced, receives a higher index when it registers and then
+ * copies the log from the leader. The index is stored in {@code raft/meta-replica}.
  *
- * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new index is stored last. After a crash in between, the peers trigger the replacement again. The term and vote are always kept.
+ * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new
+ * index is stored last. After a crash in between, the peers trigger the replacement again. The term
+ * and vote are always kept.
  *
  * <p>Threading: thread-safe. Replacements run on the executor.
  */
@@ -31,10 +35,9 @@ public final class MetadataReplica {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataReplica.class);
 
-  public static final String FILE = "meta-replica";
   private static final String IDX = "idx";
-  private static final int FORMAT = 1;
-private static final long SEGMENT_BYTES = 16L << 20;
+
+  private static final long SEGMENT_BYTES = 16L << 20;
 
   private final DataDirectory directory;
   private final ReplicaManager replicas;
@@ -54,7 +57,7 @@ private static final long SEGMENT_BYTES = 16L << 20;
     this.replicas = replicas;
     this.group = group;
     this.executor = executor;
-    file = new MirroredProperties(disk, directory.raft().resolve(FILE), FORMAT);
+    file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.METADATA_MEMBERSHIP));
     idx =
         file.exists()
             ? Integer.parseInt(directory.read(file).get(IDX))
@@ -78,17 +81,25 @@ private static final long SEGMENT_BYTES = 16L << 20;
     }
   }
 
-private ReplicaSpec spec(int replicaIdx) {
-String clusterId = directory.identity().clusterId();
-return new ReplicaSpec(MetadataGroup.NAME, MetadataGroup.NAME + "-" + clusterId, "metadata", RaftDirectory.meta(directory.raft()), new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0), new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES), PeerIds.of(directory.identity().id(), replicaIdx), directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList());
-}
+  private ReplicaSpec spec(int replicaIdx) {
+    String clusterId = directory.identity().clusterId();
+    return new ReplicaSpec(
+        MetadataGroup.NAME,
+        MetadataGroup.NAME + "-" + clusterId,
+        "metadata",
+        DataLayout.metadataLog(directory.path()),
+        new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
+        new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
+        PeerIds.of(directory.identity().id(), replicaIdx),
+        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList());
+  }
 
-/** Reuses one state machine across restarts, because many components listen to it. */
-private ReplicaStateMachine resetStateMachine(RaftGroup raft, PartitionLog log) {
-group.replicaRestarts();
-group.attach(raft);
-return group;
-}
+  /** Reuses one state machine across restarts, because many components listen to it. */
+  private ReplicaStateMachine resetStateMachine(RaftGroup raft, PartitionLog log) {
+    group.replicaRestarts();
+    group.attach(raft);
+    return group;
+  }
 
   /** Adopts the replica index that the metadata leader assigned at registration. */
   public void registered(int givenIdx) {

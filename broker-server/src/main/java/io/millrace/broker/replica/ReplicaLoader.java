@@ -1,26 +1,28 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.log.segment.CorruptLogException;
+
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.LogFailedException;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.raft.ReplicaFiles;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
-import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.log.LogListener;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.raft.ReplicaFiles;
-import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.raft.message.StoredHealth;
 
 /**
  * Opens a replica's files and decides whether it may join its Raft group.
  *
- * <p>Raft assumes that a voter never forgets an entry it has acknowledged. If that may have happened, the replica is durably marked unhealthy and must be repaired first.
+ * <p>Raft assumes that a voter never forgets an entry it has acknowledged. If that may have
+ * happened, the replica is durably marked unhealthy and must be repaired first.
  *
  * @param rebooted whether the machine has rebooted since the broker last ran
  */
@@ -35,13 +37,15 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
    * @throws ReplicaNotStartedException if the replica must not vote
    * @throws IOException if an I/O error occurs; the caller may retry
    */
-  ReplicaFiles load(LogListener listener, boolean tailMayBeLost) throws IOException, ReplicaNotStartedException {
+  ReplicaFiles load(LogListener listener, boolean tailMayBeLost)
+      throws IOException, ReplicaNotStartedException {
     HardState state = hardState.state(spec.groupId());
     boolean firstStart = !hardState.contains(spec.groupId());
     if (!firstStart) {
       checkMayRestart(state, tailMayBeLost);
     } else if (!spec.isInitialVoter()) {
-      throw new ReplicaNotStartedException("the replica is not an initial voter and has no hard state");
+      throw new ReplicaNotStartedException(
+          "the replica is not an initial voter and has no hard state");
     }
     CheckpointStore checkpoints = CheckpointStore.open(disk, spec.directory());
     PartitionLog log = openLog(state, checkpoints, listener);
@@ -61,9 +65,10 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     }
   }
 
-  private void checkMayRestart(HardState state, boolean tailMayBeLost) throws IOException, ReplicaNotStartedException {
+  private void checkMayRestart(HardState state, boolean tailMayBeLost)
+      throws IOException, ReplicaNotStartedException {
     boolean acksMayBeLost = tailMayBeLost && !spec.syncsBeforeAck();
-    if (acksMayBeLost && state.health() == StoredHealth.STORED_DAMAGED) {
+    if (acksMayBeLost && state.health() == StoredHealth.STORED_CORRUPT) {
       throw mustResync(state.reason() + "; then the machine went down");
     }
     if (!state.isHealthy()) {
@@ -75,15 +80,20 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     if (state.syncFailed() && !spec.syncsBeforeAck()) {
       throw suspect("an fsync failed");
     }
-    if (!disk.exists(spec.directory()) || disk.list(spec.directory()).stream().noneMatch(p -> p.toString().endsWith(".log"))) {
+    if (!disk.exists(spec.directory())
+        || disk.list(spec.directory()).stream().noneMatch(p -> p.toString().endsWith(".log"))) {
       throw mustResync("no segment is left in " + spec.directory());
     }
   }
 
-  private PartitionLog openLog(HardState state, CheckpointStore checkpoints, LogListener listener) throws IOException, ReplicaNotStartedException {
-    RecoveryHint hint = new RecoveryHint(checkpoints.newestIndex(), state.recoveryPoint(), rebooted || state.syncFailed());
+  private PartitionLog openLog(HardState state, CheckpointStore checkpoints, LogListener listener)
+      throws IOException, ReplicaNotStartedException {
+    RecoveryHint hint =
+        new RecoveryHint(
+            checkpoints.newestIndex(), state.recoveryPoint(), rebooted || state.syncFailed());
     try {
-      return PartitionLog.open(disk, spec.directory(), spec.identity(), spec.logConfig(), hint, listener);
+      return PartitionLog.open(
+          disk, spec.directory(), spec.identity(), spec.logConfig(), hint, listener);
     } catch (CorruptLogException e) {
       throw corrupt(e);
     } catch (LogFormatException e) {
@@ -96,15 +106,20 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     }
   }
 
-  private void initializeHardState(PartitionLog log) throws IOException, ReplicaNotStartedException {
+  private void initializeHardState(PartitionLog log)
+      throws IOException, ReplicaNotStartedException {
     if (log.lastIndex() > 0 && spec.initialVoters().size() > 1) {
-      throw new ReplicaNotStartedException("the replica has entries but no hard state; to replace it, stop the broker, move " + spec.directory() + " away and restart");
+      throw new ReplicaNotStartedException(
+          "the replica has entries but no hard state; to replace it, stop the broker, move "
+              + spec.directory()
+              + " away and restart");
     }
     // From now on the replica may vote, so an empty directory indicates data loss.
     hardState.saveVote(spec.groupId(), 0, "");
   }
 
-  private Checkpoint selectCheckpoint(CheckpointStore store, PartitionLog log) throws IOException, ReplicaNotStartedException {
+  private Checkpoint selectCheckpoint(CheckpointStore store, PartitionLog log)
+      throws IOException, ReplicaNotStartedException {
     for (CheckpointStore.CorruptFile corrupt : store.corruptFiles()) {
       LOG.warn("{}: ignoring {}: {}", spec.displayName(), corrupt.file(), corrupt.reason());
     }
@@ -117,10 +132,12 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     }
     Checkpoint newest = store.checkpoints().get(0);
     long index = newest.getIndex();
-    boolean precedesLog = index == first - 1 && (log.lastIndex() < first || log.termAt(first) >= newest.getTerm());
+    boolean precedesLog =
+        index == first - 1 && (log.lastIndex() < first || log.termAt(first) >= newest.getTerm());
     if (!precedesLog && log.termAt(index) != newest.getTerm()) {
       // The log was fsynced up to this entry before the checkpoint was written.
-      throw mustResync("checkpoint at entry " + index + " is not in the log, which ends at " + log.lastIndex());
+      throw mustResync(
+          "checkpoint at entry " + index + " is not in the log, which ends at " + log.lastIndex());
     }
     return newest;
   }

@@ -1,45 +1,46 @@
 package io.millrace.broker.replica;
-import java.util.Collection;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Consumer;
+
 import io.millrace.broker.common.ControlLoop;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.io.DiskSpace;
-import java.util.EnumSet;
-import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.common.FatalErrorHandler;
-import java.util.function.Function;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.io.IOException;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
-import io.millrace.broker.replica.repair.NetworkRepairPeers;
-import java.util.Objects;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.replica.repair.RepairContext;
-import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaFiles;
-import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicationWindow;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import io.millrace.broker.replica.repair.Scrubber;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.replica.ReplicaSlot.State;
+import io.millrace.broker.replica.repair.NetworkRepairPeers;
+import io.millrace.broker.replica.repair.RepairContext;
+import io.millrace.broker.replica.repair.RepairJob;
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.broker.replica.repair.Scrubber;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-import io.millrace.broker.replica.ReplicaSlot.State;
 /**
  * Starts, restarts, repairs and stops the replicas of a broker. Each Raft group has one slot:
  *
@@ -56,7 +57,8 @@ import io.millrace.broker.replica.ReplicaSlot.State;
  *
  * <p>Only a running replica has a Raft node, so a replica under repair cannot vote.
  *
- * <p>Threading: thread-safe. Transitions block on disk I/O, so they run on a pool while holding the slot's monitor. Queries take no slot monitor.
+ * <p>Threading: thread-safe. Transitions block on disk I/O, so they run on a pool while holding the
+ * slot's monitor. Queries take no slot monitor.
  */
 public final class ReplicaManager implements AutoCloseable {
 
@@ -88,7 +90,15 @@ public final class ReplicaManager implements AutoCloseable {
     this.hardState = context.hardState();
     RaftSettings settings = context.settings();
     DiskSpace diskSpace = context.diskSpace();
-    repairContext = new RepairContext(context.disk(), hardState, diskSpace, RateThrottler.ofSystem(settings.refillBytesPerSecond()), context.rebooted(), TimeUnit.MILLISECONDS.toNanos(2L * settings.electionTimeoutMillis()), locator);
+    repairContext =
+        new RepairContext(
+            context.disk(),
+            hardState,
+            diskSpace,
+            RateThrottler.ofSystem(settings.refillBytesPerSecond()),
+            context.rebooted(),
+            TimeUnit.MILLISECONDS.toNanos(2L * settings.electionTimeoutMillis()),
+            locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = newBackgroundScheduler("log-sync", SYNC_THREADS);
     repairs = newBackgroundScheduler("repair", REPAIR_THREADS);
@@ -96,14 +106,23 @@ public final class ReplicaManager implements AutoCloseable {
     flusher = new LogFlusher(hardState, this::allRunning, syncs);
     syncs.scheduleWithFixedDelay(this::resizeReplicationWindows, 1, 1, TimeUnit.SECONDS);
 
-    scrubber = new Scrubber(context.disk(), hardState, RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())), settings.scrubIntervalMillis(), System::currentTimeMillis);
+    scrubber =
+        new Scrubber(
+            context.disk(),
+            hardState,
+            RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())),
+            settings.scrubIntervalMillis(),
+            System::currentTimeMillis);
     scrubLoop = new ControlLoop(context.executors(), "scrub", this::scrub);
     if (settings.scrubBytesPerSecond() > 0) {
       scrubLoop.start();
     }
 
     // Pings carry the disk status. Send one as soon as it changes, so that leaders react quickly.
-    context.network().disks().setLocal(() -> diskSpace.level() != DiskSpace.Level.NORMAL, this::isDiskHung);
+    context
+        .network()
+        .disks()
+        .setLocal(() -> diskSpace.level() != DiskSpace.Level.NORMAL, this::isDiskHung);
     diskSpace.onChange(context.network()::pingNow);
   }
 
@@ -131,7 +150,8 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private boolean addSlot(ReplicaSlot slot) {
-    return slots.merge(slot.spec.name(), slot, (old, added) -> old.isPlaceholder() ? added : old) == slot;
+    return slots.merge(slot.spec.name(), slot, (old, added) -> old.isPlaceholder() ? added : old)
+        == slot;
   }
 
   /** Removes a placeholder, and returns whether there was one. */
@@ -151,11 +171,14 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Quarantines a stopped replica's files, so that it next starts as a new member of its group. */
   void resetToJoining(ReplicaSpec spec, StateMachineFactory factory) throws IOException {
-    newRepair(spec, factory).discardLog(StoredHealth.STORED_JOINS, "joining the group; the log has not been copied yet");
+    newRepair(spec, factory)
+        .discardLog(
+            StoredHealth.STORED_JOINING, "joining the group; the log has not been copied yet");
   }
 
   /**
-   * Quarantines a replica's files and starts a resync. The caller must have verified that the other replicas have all committed entries. Blocks on disk I/O.
+   * Quarantines a replica's files and starts a resync. The caller must have verified that the other
+   * replicas have all committed entries. Blocks on disk I/O.
    *
    * @throws IOException if the replica is starting or offline, or a disk operation fails
    */
@@ -209,7 +232,9 @@ public final class ReplicaManager implements AutoCloseable {
     }
   }
 
-  /** Starts fast elections, and restarts failed replicas early because their votes may be needed. */
+  /**
+   * Starts fast elections, and restarts failed replicas early because their votes may be needed.
+   */
   public void brokerDown(int brokerId) {
     fastElections.brokerDown(brokerId);
     for (ReplicaSlot slot : slots.values()) {
@@ -224,15 +249,19 @@ public final class ReplicaManager implements AutoCloseable {
     fastElections.brokerUp(brokerId);
   }
 
-  /** Runs an action under the slot's monitor after a delay, if the slot is then in state {@code from}. */
+  /**
+   * Runs an action under the slot's monitor after a delay, if the slot is then in state {@code
+   * from}.
+   */
   private void transition(ReplicaSlot slot, State from, long delayMillis, Runnable action) {
-    Runnable guarded = () -> {
-      synchronized (slot) {
-        if (slot.state == from) {
-          action.run();
-        }
-      }
-    };
+    Runnable guarded =
+        () -> {
+          synchronized (slot) {
+            if (slot.state == from) {
+              action.run();
+            }
+          }
+        };
     if (!closed) {
       transitions.schedule(guarded, delayMillis, TimeUnit.MILLISECONDS);
     }
@@ -269,7 +298,8 @@ public final class ReplicaManager implements AutoCloseable {
     var loader = new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted());
     var listener = new ReplicaLogListener(hardState, slot.spec, slot.factory::segmentClosed);
     ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
-    Consumer<String> onFailure = reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
+    Consumer<String> onFailure =
+        reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {
       return Replica.start(context, slot.spec, files, slot.factory, onFailure);
     } catch (CorruptLogException e) {
@@ -359,7 +389,8 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private CompletableFuture<Void> stopAsync(ReplicaSlot slot) {
-    return CompletableFuture.runAsync(() -> stopSlot(slot), transitions).whenComplete((done, failure) -> FatalErrorHandler.reportIfError(failure));
+    return CompletableFuture.runAsync(() -> stopSlot(slot), transitions)
+        .whenComplete((done, failure) -> FatalErrorHandler.reportIfError(failure));
   }
 
   private void stopSlot(ReplicaSlot slot) {
@@ -390,12 +421,16 @@ public final class ReplicaManager implements AutoCloseable {
   private void resizeReplicationWindows() {
     List<Replica> led = allRunning().stream().filter(Replica::isLeader).toList();
     int followers = led.stream().mapToInt(each -> each.memberBrokers().size() - 1).max().orElse(0);
-    ReplicationWindow window = ReplicationWindow.of(Runtime.getRuntime().maxMemory(), led.size(), Math.max(1, followers));
+    ReplicationWindow window =
+        ReplicationWindow.of(Runtime.getRuntime().maxMemory(), led.size(), Math.max(1, followers));
     led.forEach(replica -> replica.setReplicationWindow(window));
   }
 
   private long scrub() {
-    scrubber.scrubDueLogs(allRunning().stream().map(each -> new Scrubber.Target(each.spec(), each.log(), each::storageFailed)).toList());
+    scrubber.scrubDueLogs(
+        allRunning().stream()
+            .map(each -> new Scrubber.Target(each.spec(), each.log(), each::storageFailed))
+            .toList());
     return Math.min(SCRUB_CHECK_MILLIS, context.settings().scrubIntervalMillis());
   }
 
@@ -445,7 +480,10 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Returns whether all replicas have been checked at startup and their faults are persisted. */
   public boolean allSettled() {
-    return slots.values().stream().map(slot -> slot.state).noneMatch(state -> state == State.STARTING || state == State.BACKOFF) && hardState.isSettled();
+    return slots.values().stream()
+            .map(slot -> slot.state)
+            .noneMatch(state -> state == State.STARTING || state == State.BACKOFF)
+        && hardState.isSettled();
   }
 
   /**
@@ -456,7 +494,13 @@ public final class ReplicaManager implements AutoCloseable {
    * @param repair the repair in progress, or null
    * @param lastRepairReason the reason for the last repair since the broker started, or empty
    */
-  public record View(ReplicaSpec spec, Replica running, StoredHealth health, String reason, RepairJob repair, String lastRepairReason) {}
+  public record View(
+      ReplicaSpec spec,
+      Replica running,
+      StoredHealth health,
+      String reason,
+      RepairJob repair,
+      String lastRepairReason) {}
 
   public List<View> views() {
     return slots.values().stream().map(this::view).toList();
@@ -466,7 +510,8 @@ public final class ReplicaManager implements AutoCloseable {
     Replica running = slot.replica;
     HardState state = stateOf(slot);
     if (!state.isHealthy()) {
-      return new View(slot.spec, running, state.health(), state.reason(), slot.repair, slot.lastRepairReason);
+      return new View(
+          slot.spec, running, state.health(), state.reason(), slot.repair, slot.lastRepairReason);
     }
     StoredHealth health = slot.isPlaceholder() ? StoredHealth.STORED_NO_VOTE : state.health();
     String reason = running == null ? slot.reason : "";

@@ -31,7 +31,7 @@ final class HardStateDump {
           group.getVotedFor().isEmpty() ? null : group.getVotedFor(),
           group.getHealth().name().replace("STORED_", ""),
           group.getReason().isEmpty() ? null : group.getReason(),
-          group.getMarkIndex());
+          group.getRecoveryIndex());
     }
     var fields = new LinkedHashMap<String, Object>();
     fields.put("file", file.toString());

@@ -277,7 +277,7 @@ final class StorageVerifier {
         // Raft groups are named t-<directory> or meta-<cluster id>.
         String group = record.getGroup();
         if (content.clean() && (group.equals("t-" + name) || group.startsWith(name + "-"))) {
-          return record.getMarkIndex();
+          return record.getRecoveryIndex();
         }
       }
     }

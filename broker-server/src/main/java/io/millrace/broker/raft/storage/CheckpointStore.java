@@ -1,11 +1,9 @@
 package io.millrace.broker.raft.storage;
-import io.millrace.broker.log.RecoveryPoint;
 
-import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -34,9 +32,9 @@ public final class CheckpointStore {
   private static final int MAGIC = 0x4D524350;
   public static final short FORMAT_VERSION = 1;
   public static final int NO_FORMAT = FileHeader.NONE;
-  
+
   private static final String[] NAMES = {"checkpoint.0", "checkpoint.1"};
-  private static final String TEMPORARY = "checkpoint.tmp";
+
   private static final String QUARANTINE_SUFFIX = ".aside-";
 
   /** A checkpoint file that failed validation. */
@@ -88,16 +86,19 @@ public final class CheckpointStore {
     return FileHeader.read(disk, path, MAGIC);
   }
 
-/** Returns the checkpoint in a file, or null if the file is missing or corrupt. */
-private Checkpoint read(Path path) throws IOException {
-ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, FORMAT_VERSION);
-Checkpoint checkpoint = body == null ? null : ChecksummedRecord.read(body, Checkpoint.parser());
-if (checkpoint != null && !body.hasRemaining()) { return checkpoint; }
-if (disk.exists(path)) {
-corruptFiles.add(new CorruptFile(path, body == null ? "invalid header" : "length or CRC does not match"));
-}
-return null;
-}
+  /** Returns the checkpoint in a file, or null if the file is missing or corrupt. */
+  private Checkpoint read(Path path) throws IOException {
+    ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, FORMAT_VERSION);
+    Checkpoint checkpoint = body == null ? null : ChecksummedRecord.read(body, Checkpoint.parser());
+    if (checkpoint != null && !body.hasRemaining()) {
+      return checkpoint;
+    }
+    if (disk.exists(path)) {
+      corruptFiles.add(
+          new CorruptFile(path, body == null ? "invalid header" : "length or CRC does not match"));
+    }
+    return null;
+  }
 
   /** Returns the valid checkpoints found by {@link #open}, newest first. */
   public List<Checkpoint> checkpoints() {
@@ -113,13 +114,18 @@ return null;
     return Math.max(indexes[0], indexes[1]);
   }
 
-  /** Returns the log's last fsynced position (which may be null), advanced to the newest checkpoint if that is later. The log is always fsynced before a checkpoint is written. */
-public RecoveryPoint durablePoint(RecoveryPoint lastSynced) {
-long index = newestIndex();
-return lastSynced != null && lastSynced.index() >= index ? lastSynced : new RecoveryPoint(index, 0, 0);
-}
+  /**
+   * Returns the log's last fsynced position (which may be null), advanced to the newest checkpoint
+   * if that is later. The log is always fsynced before a checkpoint is written.
+   */
+  public RecoveryPoint durablePoint(RecoveryPoint lastSynced) {
+    long index = newestIndex();
+    return lastSynced != null && lastSynced.index() >= index
+        ? lastSynced
+        : new RecoveryPoint(index, 0, 0);
+  }
 
-/** Returns the highest index that both generations cover. */
+  /** Returns the highest index that both generations cover. */
   public synchronized long oldestIndex() {
     return Math.min(indexes[0], indexes[1]);
   }
@@ -132,7 +138,8 @@ return lastSynced != null && lastSynced.index() >= index ? lastSynced : new Reco
   public synchronized void copyNewest() throws IOException {
     Path newest = directory.resolve(NAMES[1 - nextGeneration]);
     Checkpoint checkpoint = read(newest);
-if (checkpoint == null) { throw new IOException(newest + " is missing or corrupt");
+    if (checkpoint == null) {
+      throw new IOException(newest + " is missing or corrupt");
     }
     write(checkpoint);
   }
@@ -166,20 +173,10 @@ if (checkpoint == null) { throw new IOException(newest + " is missing or corrupt
 
   public synchronized void write(Checkpoint checkpoint) throws IOException {
     ByteBuffer out = ByteBuffer.allocate(FileHeader.BYTES + ChecksummedRecord.sizeOf(checkpoint));
-FileHeader.put(out, MAGIC, FORMAT_VERSION);
-ChecksummedRecord.put(out, checkpoint);
-out.flip();
-    Path temporary = directory.resolve(TEMPORARY);
-    try (DiskFile file = disk.open(temporary, true)) {
-      file.truncate(0);
-      file.write(out, 0);
-      file.sync();
-    }
-    disk.rename(temporary, directory.resolve(NAMES[nextGeneration]));
-    disk.syncDirectory(directory);
+    FileHeader.put(out, MAGIC, FORMAT_VERSION);
+    ChecksummedRecord.put(out, checkpoint);
+    AtomicFile.write(disk, directory.resolve(NAMES[nextGeneration]), out.flip());
     indexes[nextGeneration] = checkpoint.getIndex();
     nextGeneration = 1 - nextGeneration;
   }
-
-
 }

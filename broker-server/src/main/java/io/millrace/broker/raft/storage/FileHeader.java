@@ -1,7 +1,7 @@
 package io.millrace.broker.raft.storage;
 
+import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.DiskFile;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -46,32 +46,25 @@ final class FileHeader {
 
   /** Returns a file's format version, or {@link #NONE} if the file or a valid header is missing. */
   static int read(Disk disk, Path path, int magic) throws IOException {
-    if (!disk.exists(path)) {
-      return NONE;
-    }
-    try (DiskFile file = disk.open(path, false)) {
-      ByteBuffer start = ByteBuffer.allocate(BYTES);
-      return file.readFully(start, 0) ? parse(start.flip(), magic) : NONE;
-    }
+    return disk.exists(path) ? parse(AtomicFile.read(disk, path, BYTES), magic) : NONE;
   }
 
-/**
- * Reads a whole file into a buffer that is positioned after the header.
- *
- * @return null if the file is missing or its header is invalid
- * @throws IOException if the read fails or the file has a different format version
- */
-static ByteBuffer readBody(Disk disk, Path path, int magic, int version) throws IOException {
-if (!disk.exists(path)) { return null; }
-ByteBuffer all;
-try (DiskFile file = disk.open(path, false)) {
-all = ByteBuffer.allocate(Math.toIntExact(file.size()));
-file.readFully(all, 0);
-}
-int stored = parse(all.flip(), magic);
-if (stored != NONE && stored != version) {
-throw new IOException(path + " has format version " + stored + "; use the newer broker that wrote it");
-}
-return stored == NONE ? null : all.position(BYTES);
-}
+  /**
+   * Reads a whole file into a buffer that is positioned after the header.
+   *
+   * @return null if the file is missing or its header is invalid
+   * @throws IOException if the read fails or the file has a different format version
+   */
+  static ByteBuffer readBody(Disk disk, Path path, int magic, int version) throws IOException {
+    if (!disk.exists(path)) {
+      return null;
+    }
+    ByteBuffer all = AtomicFile.read(disk, path, Integer.MAX_VALUE);
+    int stored = parse(all, magic);
+    if (stored != NONE && stored != version) {
+      throw new IOException(
+          path + " has format version " + stored + "; use the newer broker that wrote it");
+    }
+    return stored == NONE ? null : all.position(BYTES);
+  }
 }

@@ -1,9 +1,13 @@
 package io.millrace.broker.raft.storage;
-import io.millrace.broker.raft.message.GroupRecord;
+
 import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.StoredHealth;
 
-/** The persistent state of a replica apart from its log: Raft's {@code currentTerm} and {@code votedFor} (Raft figure 2), plus any known storage faults. A read-only view of a journal record. */
+/**
+ * The persistent state of a replica apart from its log: Raft's {@code currentTerm} and {@code
+ * votedFor} (Raft figure 2), plus any known storage faults. A read-only view of a journal record.
+ */
 public record HardState(GroupRecord record) {
 
   /** The state of a replica that has never started. */
@@ -30,7 +34,7 @@ public record HardState(GroupRecord record) {
 
   /** Returns whether the replica is new and must copy the log before it becomes a member. */
   public boolean isJoining() {
-    return health() == StoredHealth.STORED_JOINS;
+    return health() == StoredHealth.STORED_JOINING;
   }
 
   /** Returns why the replica is unhealthy, or an empty string. */
@@ -38,14 +42,17 @@ public record HardState(GroupRecord record) {
     return record.getReason();
   }
 
-  /** Returns an unreadable index if the health is {@code STORED_DAMAGED}, otherwise 0. */
+  /** Returns an unreadable index if the health is {@code STORED_CORRUPT}, otherwise 0. */
   public long corruptIndex() {
-    return record.getDamagedIndex();
+    return record.getCorruptIndex();
   }
 
   /** Returns the position up to which the log is known to be fsynced, or null. */
   public RecoveryPoint recoveryPoint() {
-    return record.getMarkIndex() == 0 ? null : new RecoveryPoint(record.getMarkIndex(), record.getMarkSegment(), record.getMarkPosition());
+    return record.getRecoveryIndex() == 0
+        ? null
+        : new RecoveryPoint(
+            record.getRecoveryIndex(), record.getRecoverySegment(), record.getRecoveryPosition());
   }
 
   /** Returns whether an fsync of the log failed and the log has not been truncated since. */
@@ -53,9 +60,12 @@ public record HardState(GroupRecord record) {
     return syncFailedAfter() >= 0;
   }
 
-  /** Returns the last durable index before a failed fsync, or -1. Later entries may exist only in the page cache, even if another fsync succeeds. */
+  /**
+   * Returns the last durable index before a failed fsync, or -1. Later entries may exist only in
+   * the page cache, even if another fsync succeeds.
+   */
   public long syncFailedAfter() {
-    return record.getSyncFailedBehind() - 1;
+    return record.getSyncFailedFrom() - 1;
   }
 
   public boolean lossPermitted() {

@@ -1,10 +1,8 @@
 package io.millrace.broker.raft.storage;
-import java.util.function.BooleanSupplier;
-import io.millrace.broker.common.BrokerExecutors;
-import java.util.function.Consumer;
-import io.millrace.broker.log.PartitionLog;
 
+import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -20,8 +18,9 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.UnaryOperator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -57,12 +56,12 @@ public final class HardStateStore implements AutoCloseable {
   private final Disk disk;
   private final Path directory;
   private final int fileBytes;
-  
-/** The current state of each group, including queued updates. Guarded by this. */
-private final Map<String, GroupRecord> states = new HashMap<>();
 
-/** The durable state of each group. Writer thread only. */
-private final Map<String, GroupRecord> written = new HashMap<>();
+  /** The current state of each group, including queued updates. Guarded by this. */
+  private final Map<String, GroupRecord> states = new HashMap<>();
+
+  /** The durable state of each group. Writer thread only. */
+  private final Map<String, GroupRecord> written = new HashMap<>();
 
   private final List<Change> queue = new ArrayList<>(); // Guarded by this.
 
@@ -100,7 +99,8 @@ private final Map<String, GroupRecord> written = new HashMap<>();
    *
    * @throws HardStateLostException if both copies are missing or corrupt
    */
-  public static HardStateStore open(Disk disk, Path directory, BrokerExecutors executors) throws IOException {
+  public static HardStateStore open(Disk disk, Path directory, BrokerExecutors executors)
+      throws IOException {
     return open(disk, directory, executors, HardStateFile.PREALLOCATED_BYTES);
   }
 
@@ -133,19 +133,22 @@ private final Map<String, GroupRecord> written = new HashMap<>();
               + " must not start");
     }
     // A clean copy has every acknowledged update. If both are clean, either may be one write ahead.
-boolean useA = contentA.clean() && (!contentB.clean() || contentA.lastSequence() >= contentB.lastSequence());
-HardStateFile.Content best = useA ? contentA : contentB;
-best.records().forEach(record -> apply(record, written));
-states.putAll(written);
-sequence = best.lastSequence();
-if (contentA.clean() && contentB.clean()
+    boolean useA =
+        contentA.clean()
+            && (!contentB.clean() || contentA.lastSequence() >= contentB.lastSequence());
+    HardStateFile.Content best = useA ? contentA : contentB;
+    best.records().forEach(record -> apply(record, written));
+    states.putAll(written);
+    sequence = best.lastSequence();
+    if (contentA.clean()
+        && contentB.clean()
         && contentA.end() == contentB.end()
         && contentA.lastSequence() == contentB.lastSequence()) {
       a = HardStateFile.open(disk, pathA, contentA);
       b = HardStateFile.open(disk, pathB, contentB);
     } else {
       LOG.warn("Hard state copies differ; rebuilding both from {}", useA ? pathA : pathB);
-repair(best, useA);
+      repair(best, useA);
     }
   }
 
@@ -182,17 +185,29 @@ repair(best, useA);
     await(change(group, record -> record.setTerm(term).setVotedFor(votedFor)));
   }
 
-/** Sets the health. Becoming healthy also revokes any permission to lose data. */
-public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
-await(change(group, record -> {
-record.setHealth(health).setReason(reason).clearDamagedIndex();
-if (health == StoredHealth.STORED_OK) { record.clearLossPermittedFrom(); }
-}));
-}
+  /** Sets the health. Becoming healthy also revokes any permission to lose data. */
+  public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
+    await(
+        change(
+            group,
+            record -> {
+              record.setHealth(health).setReason(reason).clearCorruptIndex();
+              if (health == StoredHealth.STORED_OK) {
+                record.clearLossPermittedFrom();
+              }
+            }));
+  }
 
   /** Records that the log entry at {@code index} is unreadable. */
   public void saveCorruption(String group, long index, String reason) throws IOException {
-    await(change(group, record -> record.setHealth(StoredHealth.STORED_DAMAGED).setDamagedIndex(index).setReason(reason)));
+    await(
+        change(
+            group,
+            record ->
+                record
+                    .setHealth(StoredHealth.STORED_CORRUPT)
+                    .setCorruptIndex(index)
+                    .setReason(reason)));
   }
 
   /** Saves the recovery points of several logs together. */
@@ -223,57 +238,74 @@ if (health == StoredHealth.STORED_OK) { record.clearLossPermittedFrom(); }
    */
   public void saveSyncFailure(String group, RecoveryPoint point) throws IOException {
     await(
-        change(group, record -> {
-HardState state = state(group);
-if (!state.syncFailed() || point.index() < state.syncFailedAfter()) {
-setRecoveryPoint(record.setSyncFailedBehind(point.index() + 1), point);
-}
-}));
+        change(
+            group,
+            record -> {
+              HardState state = state(group);
+              if (!state.syncFailed() || point.index() < state.syncFailedAfter()) {
+                setRecoveryPoint(record.setSyncFailedFrom(point.index() + 1), point);
+              }
+            }));
   }
 
-/** Truncates the entries affected by a recorded fsync failure, if any, then clears the failure. */
-public void truncateAfterSyncFailure(String group, PartitionLog log) throws IOException {
-HardState state = state(group);
-if (state.syncFailed()) {
-long lastKept = Math.max(state.syncFailedAfter(), log.firstIndex() - 1);
-if (lastKept < log.lastIndex()) {
-LOG.warn("Truncating {} to index {} after a failed write", log.directory(), lastKept);
-log.truncateSuffix(lastKept);
-}
-clearSyncFailure(group);
-}
-}
+  /**
+   * Truncates the entries affected by a recorded fsync failure, if any, then clears the failure.
+   */
+  public void truncateAfterSyncFailure(String group, PartitionLog log) throws IOException {
+    HardState state = state(group);
+    if (state.syncFailed()) {
+      long lastKept = Math.max(state.syncFailedAfter(), log.firstIndex() - 1);
+      if (lastKept < log.lastIndex()) {
+        LOG.warn("Truncating {} to index {} after a failed write", log.directory(), lastKept);
+        log.truncateSuffix(lastKept);
+      }
+      clearSyncFailure(group);
+    }
+  }
 
-void clearSyncFailure(String group) throws IOException {
-await(change(group, GroupRecord.Builder::clearSyncFailedBehind));
-}
+  void clearSyncFailure(String group) throws IOException {
+    await(change(group, GroupRecord.Builder::clearSyncFailedFrom));
+  }
 
-/** Saves the scrubber's position, unless the replica has been removed. See {@link HardState}. */
-public void saveScrubProgress(String group, long segment, long lastScrubMillis) throws IOException {
-await(changeIf(() -> contains(group), group, record -> record.setScrubbedSegment(segment).setLastScrubMillis(lastScrubMillis)));
-}
+  /** Saves the scrubber's position, unless the replica has been removed. See {@link HardState}. */
+  public void saveScrubProgress(String group, long segment, long lastScrubMillis)
+      throws IOException {
+    await(
+        changeIf(
+            () -> contains(group),
+            group,
+            record -> record.setScrubbedSegment(segment).setLastScrubMillis(lastScrubMillis)));
+  }
 
   /**
    * Records that an operator accepts the loss of unrecoverable records from an offset on. Has no
    * effect on a healthy replica.
    */
-public void savePermittedLoss(String group, long fromOffset) throws IOException {
-await(changeIf(() -> !state(group).isHealthy(), group, record -> record.setLossPermittedFrom(fromOffset + 1)));
-}
+  public void savePermittedLoss(String group, long fromOffset) throws IOException {
+    await(
+        changeIf(
+            () -> !state(group).isHealthy(),
+            group,
+            record -> record.setLossPermittedFrom(fromOffset + 1)));
+  }
 
   /** Deletes the state of a replica that has been permanently removed from this broker. */
-public void remove(String group) throws IOException {
-await(change(group, record -> record.clear().setRemoved(true)));
-}
+  public void remove(String group) throws IOException {
+    await(change(group, record -> record.clear().setRemoved(true)));
+  }
 
-private synchronized CompletableFuture<Void> changeIf(BooleanSupplier condition, String group, Consumer<GroupRecord.Builder> update) {
-return condition.getAsBoolean() ? change(group, update) : CompletableFuture.completedFuture(null);
-}
+  private synchronized CompletableFuture<Void> changeIf(
+      BooleanSupplier condition, String group, Consumer<GroupRecord.Builder> update) {
+    return condition.getAsBoolean()
+        ? change(group, update)
+        : CompletableFuture.completedFuture(null);
+  }
 
-  private synchronized CompletableFuture<Void> change(String group, Consumer<GroupRecord.Builder> update) {
-GroupRecord.Builder record = state(group).record().toBuilder();
-update.accept(record);
-apply(record.setGroup(group).build(), states);
+  private synchronized CompletableFuture<Void> change(
+      String group, Consumer<GroupRecord.Builder> update) {
+    GroupRecord.Builder record = state(group).record().toBuilder();
+    update.accept(record);
+    apply(record.setGroup(group).build(), states);
     CompletableFuture<Void> durable = new CompletableFuture<>();
     if (closed) {
       durable.completeExceptionally(new IOException("the hard state store is closed"));
@@ -293,55 +325,59 @@ apply(record.setGroup(group).build(), states);
     }
   }
 
-private void writeLoop() {
-List<Change> batch = new ArrayList<>();
-try {
-boolean open = true;
-while (open) {
-open = takeBatch(batch);
-commit(batch);
-batch.clear();
-}
-} catch (InterruptedException e) {
-Thread.currentThread().interrupt();
-} finally {
-// After a fatal error, release the waiting threads so that the broker can stop.
-synchronized (this) {
-closed = true;
-reject(batch, new IOException("the hard state store is closed"));
-}
-}
-}
+  private void writeLoop() {
+    List<Change> batch = new ArrayList<>();
+    try {
+      boolean open = true;
+      while (open) {
+        open = takeBatch(batch);
+        commit(batch);
+        batch.clear();
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      // After a fatal error, release the waiting threads so that the broker can stop.
+      synchronized (this) {
+        closed = true;
+        reject(batch, new IOException("the hard state store is closed"));
+      }
+    }
+  }
 
-/** Waits for updates or a due retry. Returns false if this is the last batch. */
-private synchronized boolean takeBatch(List<Change> batch) throws InterruptedException {
-boolean retryDue = false;
-while (queue.isEmpty() && !closed && !retryDue) {
-retryDue = needsRewrite || !dirtyGroups.isEmpty();
-wait(retryDue ? RETRY_MILLIS : 0);
-}
-dirtyGroups.retainAll(states.keySet());
-for (String group : dirtyGroups) {
-batch.add(new Change(states.get(group).toBuilder(), new CompletableFuture<>()));
-}
-batch.addAll(queue);
-queue.clear();
-return !closed;
-}
+  /** Waits for updates or a due retry. Returns false if this is the last batch. */
+  private synchronized boolean takeBatch(List<Change> batch) throws InterruptedException {
+    boolean retryDue = false;
+    while (queue.isEmpty() && !closed && !retryDue) {
+      retryDue = needsRewrite || !dirtyGroups.isEmpty();
+      wait(retryDue ? RETRY_MILLIS : 0);
+    }
+    dirtyGroups.retainAll(states.keySet());
+    for (String group : dirtyGroups) {
+      batch.add(new Change(states.get(group).toBuilder(), new CompletableFuture<>()));
+    }
+    batch.addAll(queue);
+    queue.clear();
+    return !closed;
+  }
 
-private void commit(List<Change> batch) {
-try {
-if (!batch.isEmpty() || needsRewrite) { write(batch); }
-synchronized (this) { dirtyGroups.clear(); }
-batch.forEach(change -> change.durable().complete(null));
-} catch (IOException | RuntimeException e) {
-if (!e.toString().equals(lastError)) {
-lastError = e.toString();
-LOG.error("Failed to persist Raft hard state: {}", lastError);
-}
-reject(batch, e);
-}
-}
+  private void commit(List<Change> batch) {
+    try {
+      if (!batch.isEmpty() || needsRewrite) {
+        write(batch);
+      }
+      synchronized (this) {
+        dirtyGroups.clear();
+      }
+      batch.forEach(change -> change.durable().complete(null));
+    } catch (IOException | RuntimeException e) {
+      if (!e.toString().equals(lastError)) {
+        lastError = e.toString();
+        LOG.error("Failed to persist Raft hard state: {}", lastError);
+      }
+      reject(batch, e);
+    }
+  }
 
   private void write(List<Change> batch) throws IOException {
     List<GroupRecord> records = new ArrayList<>(batch.size());
@@ -376,33 +412,42 @@ reject(batch, e);
   }
 
   /** Fails and rolls back the batch and all queued updates, which may depend on it. */
-private synchronized void reject(List<Change> batch, Exception cause) {
-batch.addAll(queue);
-queue.clear();
-for (Change change : batch) {
-String group = change.record().getGroup();
-GroupRecord stored = written.get(group);
-GroupRecord rejected = states.remove(group);
-dirtyGroups.remove(group);
-if (stored != null) {
-GroupRecord rolledBack = rejected == null ? stored : withFaults(stored, rejected);
-states.put(group, rolledBack);
-if (!rolledBack.equals(stored)) { dirtyGroups.add(group); }
-}
-}
-batch.forEach(change -> change.durable().completeExceptionally(cause));
-}
+  private synchronized void reject(List<Change> batch, Exception cause) {
+    batch.addAll(queue);
+    queue.clear();
+    for (Change change : batch) {
+      String group = change.record().getGroup();
+      GroupRecord stored = written.get(group);
+      GroupRecord rejected = states.remove(group);
+      dirtyGroups.remove(group);
+      if (stored != null) {
+        GroupRecord rolledBack = rejected == null ? stored : withFaults(stored, rejected);
+        states.put(group, rolledBack);
+        if (!rolledBack.equals(stored)) {
+          dirtyGroups.add(group);
+        }
+      }
+    }
+    batch.forEach(change -> change.durable().completeExceptionally(cause));
+  }
 
-private static GroupRecord withFaults(GroupRecord stored, GroupRecord rejected) {
-GroupRecord.Builder result = stored.toBuilder();
-if (rejected.getHealth() != StoredHealth.STORED_OK) {
-result.setHealth(rejected.getHealth()).setReason(rejected.getReason()).setDamagedIndex(rejected.getDamagedIndex());
-}
-if (rejected.getSyncFailedBehind() != 0) {
-result.setSyncFailedBehind(rejected.getSyncFailedBehind()).setMarkIndex(rejected.getMarkIndex()).setMarkSegment(rejected.getMarkSegment()).setMarkPosition(rejected.getMarkPosition());
-}
-return result.build();
-}
+  private static GroupRecord withFaults(GroupRecord stored, GroupRecord rejected) {
+    GroupRecord.Builder result = stored.toBuilder();
+    if (rejected.getHealth() != StoredHealth.STORED_OK) {
+      result
+          .setHealth(rejected.getHealth())
+          .setReason(rejected.getReason())
+          .setCorruptIndex(rejected.getCorruptIndex());
+    }
+    if (rejected.getSyncFailedFrom() != 0) {
+      result
+          .setSyncFailedFrom(rejected.getSyncFailedFrom())
+          .setRecoveryIndex(rejected.getRecoveryIndex())
+          .setRecoverySegment(rejected.getRecoverySegment())
+          .setRecoveryPosition(rejected.getRecoveryPosition());
+    }
+    return result.build();
+  }
 
   /**
    * Compacts the journal to one record per group. Both new files are fsynced before either is
@@ -464,15 +509,20 @@ return result.build();
     }
   }
 
+  private static void setRecoveryPoint(GroupRecord.Builder record, RecoveryPoint point) {
+    record
+        .setRecoveryIndex(point.index())
+        .setRecoverySegment(point.segmentFirstIndex())
+        .setRecoveryPosition(point.position());
+  }
 
-
-private static void setRecoveryPoint(GroupRecord.Builder record, RecoveryPoint point) {
-record.setMarkIndex(point.index()).setMarkSegment(point.segmentFirstIndex()).setMarkPosition(point.position());
-}
-
-private static void apply(GroupRecord record, Map<String, GroupRecord> latest) {
-if (record.getRemoved()) { latest.remove(record.getGroup()); } else { latest.put(record.getGroup(), record); }
-}
+  private static void apply(GroupRecord record, Map<String, GroupRecord> latest) {
+    if (record.getRemoved()) {
+      latest.remove(record.getGroup());
+    } else {
+      latest.put(record.getGroup(), record);
+    }
+  }
 
   /** Writes the queued updates and closes the files. */
   @Override

@@ -1,25 +1,31 @@
 package io.millrace.broker.replica.repair;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.io.IOException;
-import io.millrace.broker.log.segment.LogFormatException;
+
 import io.millrace.broker.log.LogListener;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.RecoveryPoint;
-import java.util.concurrent.locks.ReentrantLock;
+import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.protocol.message.ResyncStatus;
+import java.io.IOException;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantLock;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Repairs one stopped replica. Each {@linkplain #attempt attempt} inspects the local log, plans from the state of the peers, fetches the missing entries and installs them. The stored health selects the strategy: {@link RangeRepair} for corruption inside the log, otherwise {@link Resync}.
+ * Repairs one stopped replica. Each {@linkplain #attempt attempt} inspects the local log, plans
+ * from the state of the peers, fetches the missing entries and installs them. The stored health
+ * selects the strategy: {@link RangeRepair} for corruption inside the log, otherwise {@link
+ * Resync}.
  *
- * <p>Durability: the health becomes OK only after the log, checkpoint, term and recovery point are durable. After a crash at any earlier point, the replica still cannot vote and a new job resumes from the files.
+ * <p>Durability: the health becomes OK only after the log, checkpoint, term and recovery point are
+ * durable. After a crash at any earlier point, the replica still cannot vote and a new job resumes
+ * from the files.
  *
  * <p>Threading: thread-safe. Attempts block on disk and network I/O.
  */
@@ -52,7 +58,8 @@ public final class RepairJob {
   private String lastError = "";
   private volatile boolean peersLost;
 
-  public RepairJob(RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers) {
+  public RepairJob(
+      RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers) {
     this.spec = spec;
     this.hardState = context.hardState();
     this.target = new RepairTarget(context, spec, listener, peers);
@@ -60,7 +67,10 @@ public final class RepairJob {
     this.resync = new Resync(target);
   }
 
-  /** Marks the replica unhealthy and quarantines its log and checkpoints, keeping its term and vote. Call this before any attempt. */
+  /**
+   * Marks the replica unhealthy and quarantines its log and checkpoints, keeping its term and vote.
+   * Call this before any attempt.
+   */
   public void discardLog(StoredHealth health, String reason) throws IOException {
     target.saveHealth(health, reason);
     target.resetRecoveryPoint();
@@ -104,7 +114,7 @@ public final class RepairJob {
     if (target.log() == null) {
       target.report("inspecting the local log");
       rangeRepair.finishInterrupted();
-      if (target.state().health() == StoredHealth.STORED_DAMAGED) {
+      if (target.state().health() == StoredHealth.STORED_CORRUPT) {
         return rangeRepair.attempt(peersLost);
       }
       resync.openLog();
@@ -149,7 +159,14 @@ public final class RepairJob {
       if (log == null) {
         return null;
       }
-      PartitionSalvageResponse.Builder plan = PartitionSalvageResponse.newBuilder().setWaiting(true).setStep(status().getStep()).setKnownNextIndex(log.lastIndex() + 1).setKnownNextOffset(log.logEndOffset()).setKeptNextIndex(log.lastIndex() + 1).setKeptNextOffset(log.logEndOffset());
+      PartitionSalvageResponse.Builder plan =
+          PartitionSalvageResponse.newBuilder()
+              .setWaiting(true)
+              .setStep(status().getStep())
+              .setKnownNextIndex(log.lastIndex() + 1)
+              .setKnownNextOffset(log.logEndOffset())
+              .setKeptNextIndex(log.lastIndex() + 1)
+              .setKeptNextOffset(log.logEndOffset());
       if (target.log() == null) {
         rangeRepair.describeLoss(plan);
       }
@@ -165,7 +182,10 @@ public final class RepairJob {
     hardState.savePermittedLoss(spec.groupId(), fromOffset);
   }
 
-  /** Treats unreachable peers as permanently lost and completes the repair with the local log, for unsafe recovery. Has no effect on a joining replica. */
+  /**
+   * Treats unreachable peers as permanently lost and completes the repair with the local log, for
+   * unsafe recovery. Has no effect on a joining replica.
+   */
   public void proceedWithoutPeers() throws IOException {
     if (target.state().isJoining()) {
       return;
@@ -192,7 +212,9 @@ public final class RepairJob {
     return target.status();
   }
 
-  /** Returns the entries that other repairs may copy from this replica, or null if none are open. */
+  /**
+   * Returns the entries that other repairs may copy from this replica, or null if none are open.
+   */
   public ReplicaSource.Source asSource() {
     ReadableLog log = readableLog();
     return log == null ? null : ReplicaSource.Source.ofStopped(spec, target.state(), log);

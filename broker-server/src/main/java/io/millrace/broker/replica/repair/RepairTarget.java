@@ -1,37 +1,42 @@
 package io.millrace.broker.replica.repair;
-import java.util.ArrayList;
-import java.util.concurrent.atomic.AtomicLong;
+
 import io.millrace.broker.log.BatchEntry;
-import io.millrace.protocol.batch.BatchHeader;
-import java.nio.ByteBuffer;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.raft.storage.HardState;
-import java.io.IOException;
-import java.util.List;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.repair.LogSalvage;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
-import io.millrace.protocol.message.ReplicaFetchRequest;
+import io.millrace.broker.log.inspect.LogInspector;
+import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.protocol.message.ResyncStatus;
-import java.util.Set;
+import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.message.ReplicaFetchRequest;
+import io.millrace.protocol.message.ResyncStatus;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * The stopped replica that a {@link RepairJob} works on. Gives both repair strategies access to its log, its hard state and its peers, and records their progress.
+ * The stopped replica that a {@link RepairJob} works on. Gives both repair strategies access to its
+ * log, its hard state and its peers, and records their progress.
  *
- * <p>Durability: the log is opened without fsync on append, because the replica acknowledges nothing during a repair. Every failed fsync is recorded in the hard state, so that the affected entries are truncated and fetched again.
+ * <p>Durability: the log is opened without fsync on append, because the replica acknowledges
+ * nothing during a repair. Every failed fsync is recorded in the hard state, so that the affected
+ * entries are truncated and fetched again.
  *
  * <p>Threading: used under the job's lock, except for cancellation and status queries.
  */
@@ -58,7 +63,8 @@ final class RepairTarget {
     this.spec = spec;
     this.listener = listener;
     this.peers = peers;
-    this.inspector = new LogInspector(context.disk(), spec.directory(), spec.identity(), this::throttle);
+    this.inspector =
+        new LogInspector(context.disk(), spec.directory(), spec.identity(), this::throttle);
     this.salvage = new LogSalvage(inspector);
   }
 
@@ -95,7 +101,9 @@ final class RepairTarget {
   private void open(RecoveryHint hint) throws IOException {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, spec.logConfig().segmentBytes());
     try {
-      log = PartitionLog.open(context.disk(), spec.directory(), spec.identity(), config, hint, listener);
+      log =
+          PartitionLog.open(
+              context.disk(), spec.directory(), spec.identity(), config, hint, listener);
     } catch (LogFailedException e) {
       saveSyncFailure(checkpoints().durablePoint(e.lastSynced()));
       throw e;
@@ -182,8 +190,16 @@ final class RepairTarget {
    * @return the entries, or an empty list if the source has not written them yet
    * @throws SourceChangedException if the source's log or leadership has changed
    */
-  List<BatchEntry> fetch(PeerLog source, long from, long previousTerm, long baseOffset) throws IOException, InterruptedException {
-    ReplicaFetchRequest request = ReplicaFetchRequest.newBuilder().setGroup(spec.name()).setFromIndex(from).setPreviousTerm(previousTerm).setLeaderTerm(source.leader() ? source.term() : 0).setMaxBytes(FETCH_BYTES).build();
+  List<BatchEntry> fetch(PeerLog source, long from, long previousTerm, long baseOffset)
+      throws IOException, InterruptedException {
+    ReplicaFetchRequest request =
+        ReplicaFetchRequest.newBuilder()
+            .setGroup(spec.name())
+            .setFromIndex(from)
+            .setPreviousTerm(previousTerm)
+            .setLeaderTerm(source.leader() ? source.term() : 0)
+            .setMaxBytes(FETCH_BYTES)
+            .build();
     RepairPeers.Entries response = peers.fetch(source.broker(), request);
     if (response.changed()) {
       throw new SourceChangedException(source, "its log or leadership has changed");
@@ -196,7 +212,8 @@ final class RepairTarget {
     long offset = baseOffset;
     for (long index = from; index < from + response.entries(); index++) {
       int position = bytes.position();
-      long size = bytes.remaining() < BatchHeader.SIZE ? -1 : BatchHeader.sizeInBytes(bytes, position);
+      long size =
+          bytes.remaining() < BatchHeader.SIZE ? -1 : BatchHeader.sizeInBytes(bytes, position);
       if (size < BatchHeader.SIZE || size > bytes.remaining()) {
         throw invalidEntry(source, index, "invalid length " + size);
       }
@@ -220,7 +237,9 @@ final class RepairTarget {
 
   /** Returns the next batch's base offset. Control batches consume no offsets. */
   static long offsetAfter(ByteBuffer batch) {
-    return BatchHeader.isControl(batch, 0) ? BatchHeader.baseOffset(batch, 0) : BatchHeader.nextOffset(batch, 0);
+    return BatchHeader.isControl(batch, 0)
+        ? BatchHeader.baseOffset(batch, 0)
+        : BatchHeader.nextOffset(batch, 0);
   }
 
   static IOException invalidEntry(PeerLog source, long index, String problem) {
@@ -250,7 +269,12 @@ final class RepairTarget {
   }
 
   void reportCopying(PeerLog source, long targetIndex) {
-    status = ResyncStatus.newBuilder().setStep("copying").setFromBroker(source.broker()).setTargetIndex(targetIndex).build();
+    status =
+        ResyncStatus.newBuilder()
+            .setStep("copying")
+            .setFromBroker(source.broker())
+            .setTargetIndex(targetIndex)
+            .build();
   }
 
   /** Returns whether the operator accepts a log that ends at this offset, and reports it if not. */
@@ -258,7 +282,10 @@ final class RepairTarget {
     if (endOffset >= state().lossPermittedFrom()) {
       return true;
     }
-    report("waiting for an operator: only records before offset " + endOffset + " can be kept; see `partition salvage`");
+    report(
+        "waiting for an operator: only records before offset "
+            + endOffset
+            + " can be kept; see `partition salvage`");
     return false;
   }
 
@@ -266,7 +293,8 @@ final class RepairTarget {
     ResyncStatus.Builder result = status.toBuilder().setCopiedBytes(copiedBytes.get());
     HardState state = state();
     if (state.lossPermitted()) {
-      result.setStep(result.getStep() + " (loss is permitted from offset " + state.lossPermittedFrom() + ")");
+      result.setStep(
+          result.getStep() + " (loss is permitted from offset " + state.lossPermittedFrom() + ")");
     }
     PartitionLog open = log;
     return result.setNextIndex(open == null ? 0 : open.lastIndex() + 1).build();

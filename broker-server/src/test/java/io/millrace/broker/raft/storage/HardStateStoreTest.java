@@ -1,11 +1,11 @@
 package io.millrace.broker.raft.storage;
-import io.millrace.broker.common.BrokerExecutors;
-import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.SimulatedDisk;
@@ -69,12 +69,18 @@ class HardStateStoreTest {
       store.savePermittedLoss("g8", 4711);
     }
     try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
-      assertThat(store.state("g1")).returns(7L, HardState::term).returns("b2:0:0", HardState::votedFor).returns(true, HardState::isHealthy).returns(new RecoveryPoint(40, 1, 4096), HardState::recoveryPoint).returns(false, HardState::syncFailed).returns(false, HardState::lossPermitted);
+      assertThat(store.state("g1"))
+          .returns(7L, HardState::term)
+          .returns("b2:0:0", HardState::votedFor)
+          .returns(true, HardState::isHealthy)
+          .returns(new RecoveryPoint(40, 1, 4096), HardState::recoveryPoint)
+          .returns(false, HardState::syncFailed)
+          .returns(false, HardState::lossPermitted);
       assertThat(store.state("g2").health()).isEqualTo(StoredHealth.STORED_NO_VOTE);
       assertThat(store.state("g2").reason()).isEqualTo("truncated below the recovery point");
       assertThat(store.state("g3")).isEqualTo(HardState.NEW);
       assertThat(store.state("g4").syncFailedAfter()).isZero();
-      assertThat(store.state("g4").health()).isEqualTo(StoredHealth.STORED_DAMAGED);
+      assertThat(store.state("g4").health()).isEqualTo(StoredHealth.STORED_CORRUPT);
       assertThat(store.state("g4").corruptIndex()).isEqualTo(12);
       assertThat(store.state("g5").syncFailed()).isFalse();
       assertThat(store.state("g5").recoveryPoint().index()).isEqualTo(7);
@@ -87,25 +93,27 @@ class HardStateStoreTest {
   }
 
   @Test
-void keepsLowestSyncFailure() throws IOException {
-try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
-for (long index : new long[] {20, 10, 30}) { store.saveSyncFailure("g", new RecoveryPoint(index, 1, 0)); }
-assertThat(store.state("g").syncFailedAfter()).isEqualTo(10);
-}
-}
+  void keepsLowestSyncFailure() throws IOException {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      for (long index : new long[] {20, 10, 30}) {
+        store.saveSyncFailure("g", new RecoveryPoint(index, 1, 0));
+      }
+      assertThat(store.state("g").syncFailedAfter()).isEqualTo(10);
+    }
+  }
 
-@Test
-void scrubProgressDoesNotRecreateRemovedReplica() throws IOException {
-try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
-store.saveVote("g", 3, "");
-store.remove("g");
-store.saveScrubProgress("g", 1, 1000);
-assertThat(store.contains("g")).isFalse();
-}
-}
+  @Test
+  void scrubProgressDoesNotRecreateRemovedReplica() throws IOException {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g", 3, "");
+      store.remove("g");
+      store.saveScrubProgress("g", 1, 1000);
+      assertThat(store.contains("g")).isFalse();
+    }
+  }
 
-@Test
-void readsRecoveryPointUnderLock() throws IOException {
+  @Test
+  void readsRecoveryPointUnderLock() throws IOException {
     try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       store.saveRecoveryPoints(
           List.of("g"),

@@ -74,7 +74,9 @@ final class RepairScenario implements KillPoints.Life {
   private static final int ENTRIES = 60;
   private static final int MAX_ATTEMPTS = 20;
   private static final ReplicaSpec SPEC =
-      new ReplicaSpec(GROUP, GROUP,
+      new ReplicaSpec(
+          GROUP,
+          GROUP,
           GROUP,
           DIRECTORY,
           IDENTITY,
@@ -332,23 +334,30 @@ final class RepairScenario implements KillPoints.Life {
     hardState = SmallHardState.open(disk, RAFT);
     repair(); // Also completes a replacement that a crash interrupted.
     if (kind == Kind.REPLACED && !replaced) {
-      newJob().discardLog(StoredHealth.STORED_JOINS, "replaced");
+      newJob().discardLog(StoredHealth.STORED_JOINING, "replaced");
       replaced = true;
       repair();
     }
   }
 
   private RepairJob newJob() {
-RepairContext context = new RepairContext(disk, hardState, new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)), RateThrottler.ofSystem(1L << 40), !disk.bootId().equals(bootAtSetUp), 0, group -> List.of());
-return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
-}
+    RepairContext context =
+        new RepairContext(
+            disk,
+            hardState,
+            new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
+            RateThrottler.ofSystem(1L << 40),
+            !disk.bootId().equals(bootAtSetUp),
+            0,
+            group -> List.of());
+    return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
+  }
 
-private void repair() throws IOException {
+  private void repair() throws IOException {
     if (hardState.state(GROUP).health() == StoredHealth.STORED_OK) {
       return;
     }
-    RepairJob job =
-        newJob();
+    RepairJob job = newJob();
     for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       RepairJob.Outcome outcome = job.attempt();
       if (disk.isDead()) {
