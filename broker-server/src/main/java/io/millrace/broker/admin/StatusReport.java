@@ -45,7 +45,7 @@ public record StatusReport(
     FetchCoordinator fetches,
     GroupRetention groupRetention,
     DiskSpace diskSpace,
-    Supplier<List<Integer>> unreachedPeers,
+    Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
     Supplier<List<Gauge>> networkGauges) {
 
@@ -229,7 +229,7 @@ public record StatusReport(
   }
 
   public List<Integer> unreachedPeers() {
-    return unreachedPeers.get();
+    return downPeers.get();
   }
 
   private static Gauge gauge(String name, long used, long limit) {

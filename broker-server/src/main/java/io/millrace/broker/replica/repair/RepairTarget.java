@@ -128,7 +128,7 @@ final class RepairTarget {
 
   /** Must precede moving segments. Otherwise recovery would report their absence as corruption. */
   void resetRecoveryPoint() throws IOException {
-    listener.lowerRecoveryPoint(new RecoveryPoint(0, 0, 0));
+    listener.lowerRecoveryPoint(RecoveryPoint.NONE);
   }
 
   /** Closes the log if it is open. Afterwards, {@link HardState#syncFailed} is up to date. */
