@@ -135,7 +135,7 @@ class PartitionSalvageIT {
 
   private List<RecordMetadata> produce(int count, boolean create) throws Exception {
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
-    List<RecordMetadata> receipts = new ArrayList<>();
+    List<RecordMetadata> acks = new ArrayList<>();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
         Producer<byte[], byte[]> producer =
             client.producer(ProducerConfig.builder().batchBytes(3000).build())) {
@@ -150,10 +150,10 @@ class PartitionSalvageIT {
         sent.add(producer.send(ProducerRecord.of("t", null, new byte[1000])));
       }
       for (CompletableFuture<RecordMetadata> each : sent) {
-        receipts.add(each.get(60, TimeUnit.SECONDS));
+        acks.add(each.get(60, TimeUnit.SECONDS));
       }
     }
-    return receipts;
+    return acks;
   }
 
   private List<Path> segments(int broker) throws IOException {

@@ -102,7 +102,7 @@ class RecoveryIT {
             .atMost(LIMIT)
             .until(
                 () ->
-                    cluster.ids().stream().map(id -> committedEnd(cluster, id)).distinct().count()
+                    cluster.ids().stream().map(id -> highWatermark(cluster, id)).distinct().count()
                         == 1);
       }
       cluster.kill(2);
@@ -161,7 +161,7 @@ class RecoveryIT {
     }
   }
 
-  private static long committedEnd(EmbeddedCluster cluster, int broker) {
+  private static long highWatermark(EmbeddedCluster cluster, int broker) {
     return cluster.broker(broker).replicaStatus().stream()
         .filter(status -> status.getTopic().equals("orders"))
         .findFirst()
@@ -208,7 +208,7 @@ class RecoveryIT {
         send(client, 200);
         Awaitility.await()
             .atMost(LIMIT)
-            .until(() -> cluster.ids().stream().allMatch(id -> committedEnd(cluster, id) == 200));
+            .until(() -> cluster.ids().stream().allMatch(id -> highWatermark(cluster, id) == 200));
       }
       cluster.kill(2);
       cluster.kill(3);

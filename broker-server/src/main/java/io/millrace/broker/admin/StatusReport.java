@@ -189,7 +189,7 @@ public record StatusReport(
         gauge("groups.bytes", environment.groupBudget().used(), environment.groupBudget().limit()));
     gauges.add(gauge("fetch.waiting", fetches.waiting(), fetches.maxWaiting()));
     gauges.add(gauge("scrub.bytes", replicas.scrubber().checkedBytes(), 0));
-    gauges.add(gauge("scrub.damaged.segments", replicas.scrubber().corruptSegments(), 0));
+    gauges.add(gauge("scrub.corrupt.segments", replicas.scrubber().corruptSegments(), 0));
     gauges.add(gauge("clock.off.millis", environment.clock().skewMillis(), 0));
     gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
     Runtime jvm = Runtime.getRuntime();

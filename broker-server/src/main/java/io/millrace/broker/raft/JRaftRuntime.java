@@ -4,11 +4,7 @@ import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.util.Endpoint;
 import java.util.Map;
 
-/**
- * The one owner of what JRaft keeps per process: the table of server addresses and the system
- * properties that its static initialisers read. Where JRaft's threads come from is in {@link
- * io.millrace.jraft}.
- */
+/** Initializes JRaft's process-wide state: its system properties and its endpoint registry. */
 public final class JRaftRuntime {
 
   /**

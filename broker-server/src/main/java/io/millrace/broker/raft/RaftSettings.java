@@ -9,7 +9,7 @@ import io.millrace.broker.config.BrokerConfig;
  *     election. A leader that pauses for nearly this long steps down.
  * @param checkpointBytes applied log bytes that trigger a checkpoint
  * @param checkpointMillis time after which newly applied entries trigger a checkpoint
- * @param refillBytesPerSecond I/O limit shared by all repairs on a broker
+ * @param resyncBytesPerSecond I/O limit shared by all repairs on a broker
  * @param scrubBytesPerSecond read limit of the scrubber; 0 disables it
  * @param scrubIntervalMillis pause between scrubber passes
  */
@@ -17,7 +17,7 @@ public record RaftSettings(
     int electionTimeoutMillis,
     long checkpointBytes,
     long checkpointMillis,
-    long refillBytesPerSecond,
+    long resyncBytesPerSecond,
     long scrubBytesPerSecond,
     long scrubIntervalMillis) {
 

@@ -138,7 +138,7 @@ public final class ReplicaMembers {
     }
     List<Integer> voters = brokers();
     int self = PeerIds.brokerOf(spec.self());
-    // Who is away stores nothing either.
+    // Unreachable voters cannot store records either.
     long writable =
         voters.stream()
             .filter(id -> !low.contains(id) && (id == self || network.hasContact(id)))

@@ -95,7 +95,7 @@ public final class ReplicaManager implements AutoCloseable {
             context.disk(),
             hardState,
             diskSpace,
-            RateThrottler.ofSystem(settings.refillBytesPerSecond()),
+            RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
             context.rebooted(),
             TimeUnit.MILLISECONDS.toNanos(2L * settings.electionTimeoutMillis()),
             locator);

@@ -13,7 +13,6 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.ReplicaFiles;
-import io.millrace.broker.raft.ReplicaNotStartedException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -38,7 +37,9 @@ class ReplicaLoaderTest {
   private static final PeerId SELF = PeerIds.of(1, 0);
   private static final int ENTRIES = 30;
   private static final ReplicaSpec SPEC =
-      new ReplicaSpec(GROUP, GROUP,
+      new ReplicaSpec(
+          GROUP,
+          GROUP,
           GROUP,
           DIRECTORY,
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
@@ -50,8 +51,7 @@ class ReplicaLoaderTest {
   private HardStateStore hardState;
 
   private ReplicaFiles open(boolean rebooted) throws IOException, ReplicaNotStartedException {
-    return new ReplicaLoader(disk, hardState, SPEC, rebooted)
-        .load(LogListener.NONE, rebooted);
+    return new ReplicaLoader(disk, hardState, SPEC, rebooted).load(LogListener.NONE, rebooted);
   }
 
   /**
@@ -110,7 +110,7 @@ class ReplicaLoaderTest {
       assertThat(log.lastIndex()).isEqualTo(ENTRIES);
       return false;
     } catch (ReplicaNotStartedException e) {
-      
+
       return true;
     }
   }

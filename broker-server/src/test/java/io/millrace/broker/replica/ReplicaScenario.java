@@ -11,15 +11,10 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaFiles;
-import io.millrace.broker.raft.ReplicaNotStartedException;
 import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.raft.ReplicaStateMachine;
-import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -72,7 +67,9 @@ final class ReplicaScenario implements KillPoints.Life {
   private final List<Step> steps;
   private final Random random;
   private final ReplicaSpec spec =
-      new ReplicaSpec(GROUP, GROUP,
+      new ReplicaSpec(
+          GROUP,
+          GROUP,
           GROUP,
           DIRECTORY,
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
@@ -142,8 +139,6 @@ final class ReplicaScenario implements KillPoints.Life {
             .load(new ReplicaLogListener(hardState, spec, () -> {}), bootChanged);
     log = files.log();
   }
-
-
 
   @Override
   public void work() throws Exception {
@@ -280,7 +275,7 @@ final class ReplicaScenario implements KillPoints.Life {
     assertThat(log.failed()).isTrue();
     hardState.saveSyncFailure(GROUP, log.recoveryPoint());
     fsyncFailedJustNow = false;
-    
+
     log.close();
     open();
     assertThat(log.lastIndex()).as("unsynced entries are truncated").isEqualTo(acknowledged);

@@ -3,7 +3,8 @@ package io.millrace.tools.partition;
 import com.google.protobuf.ByteString;
 import io.millrace.protocol.message.EntriesDigest;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -47,11 +48,7 @@ record DigestComparison(long comparedFrom, long comparedTo, Mismatch mismatch) {
 
   static DigestComparison of(Map<Integer, List<EntriesDigest>> byBroker) {
     Map<Range, Map<Integer, EntriesDigest>> ranges =
-        new TreeMap<>(
-            (a, b) ->
-                Long.compare(a.first(), b.first()) != 0
-                    ? Long.compare(a.first(), b.first())
-                    : Long.compare(a.next(), b.next()));
+        new TreeMap<>(Comparator.comparingLong(Range::first).thenComparingLong(Range::next));
     byBroker.forEach(
         (broker, digests) ->
             digests.forEach(
@@ -70,9 +67,7 @@ record DigestComparison(long comparedFrom, long comparedTo, Mismatch mismatch) {
       }
       from = from == 0 ? range.getKey().first() : from;
       to = range.getKey().next();
-      Set<ByteString> distinct = new HashSet<>();
-      range.getValue().values().forEach(each -> distinct.add(each.getDigest()));
-      if (distinct.size() > 1) {
+      if (range.getValue().values().stream().map(EntriesDigest::getDigest).distinct().count() > 1) {
         return new DigestComparison(from, to, mismatch(range.getKey(), range.getValue()));
       }
     }
@@ -80,7 +75,7 @@ record DigestComparison(long comparedFrom, long comparedTo, Mismatch mismatch) {
   }
 
   private static Mismatch mismatch(Range range, Map<Integer, EntriesDigest> digests) {
-    Map<ByteString, Set<Integer>> groups = new java.util.HashMap<>();
+    Map<ByteString, Set<Integer>> groups = new HashMap<>();
     digests.forEach(
         (broker, each) ->
             groups.computeIfAbsent(each.getDigest(), digest -> new TreeSet<>()).add(broker));

@@ -47,7 +47,7 @@ import picocli.CommandLine.Parameters;
 final class PartitionSalvageCommand implements Callable<Integer> {
 
   private static final List<String> COLUMNS =
-      List.of("broker", "state", "damagedOffsets", "keptToOffset", "readableToOffset", "waitsFor");
+      List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
 
   private final CommandContext context;
 

@@ -7,11 +7,11 @@ import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerInfo;
-import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
@@ -233,7 +233,7 @@ final class RecoverCommand implements Callable<Integer> {
             List.of(
                 "partition",
                 "broker",
-                "answers",
+                "reachable",
                 "lastTerm",
                 "lastEntry",
                 "logStart",

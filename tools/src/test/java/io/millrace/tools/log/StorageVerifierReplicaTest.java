@@ -1,4 +1,5 @@
 package io.millrace.tools.log;
+
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
@@ -119,7 +120,9 @@ class StorageVerifierReplicaTest {
     assertThat(verify().problems())
         .containsExactly(
             new LogProblem(
-                Severity.CORRUPTION, directory.resolve("checkpoint.0"), "its CRC does not match"));
+                Severity.CORRUPTION,
+                directory.resolve("checkpoint.0"),
+                "length or CRC does not match"));
   }
 
   @Test

@@ -43,9 +43,9 @@ class CheckpointStoreTest {
     Path newest = directory.resolve("checkpoint.1");
     byte[] whole = Files.readAllBytes(newest);
     for (int at = 0; at < whole.length; at++) {
-      byte[] damaged = whole.clone();
-      damaged[at] ^= 0x04;
-      Files.write(newest, damaged);
+      byte[] corrupt = whole.clone();
+      corrupt[at] ^= 0x04;
+      Files.write(newest, corrupt);
       CheckpointStore opened = CheckpointStore.open(disk, directory);
       assertThat(opened.checkpoints()).as("byte %d", at).containsExactly(checkpoint(10));
       assertThat(opened.corruptFiles()).hasSize(1);
@@ -108,9 +108,9 @@ class CheckpointStoreTest {
     assertThat(again.oldestIndex()).isEqualTo(20);
     again.write(checkpoint(30));
     Path newest = directory.resolve("checkpoint.1");
-    byte[] damaged = Files.readAllBytes(newest);
-    damaged[damaged.length - 1] ^= 1;
-    Files.write(newest, damaged);
+    byte[] corrupt = Files.readAllBytes(newest);
+    corrupt[corrupt.length - 1] ^= 1;
+    Files.write(newest, corrupt);
     assertThatThrownBy(again::copyNewest)
         .isInstanceOf(IOException.class)
         .hasMessageContaining("checkpoint.1")

@@ -164,17 +164,17 @@ class HardStateStoreTest {
       store.saveVote("g1", 1, "b1:0:0");
       full.capacity(full.usedBytes());
       long term = 2;
-      String refusal = null;
-      while (refusal == null) {
+      String error = null;
+      while (error == null) {
         try {
           store.saveVote("g1", term, "b2:0:0");
           term++;
         } catch (IOException e) {
-          refusal = e.getMessage();
+          error = e.getMessage();
         }
         assertThat(term).isLessThan(100_000);
       }
-      assertThat(refusal).contains("No space left");
+      assertThat(error).contains("No space left");
       assertThat(store.state("g1").term()).as("persisted state").isEqualTo(term - 1);
       assertThatThrownBy(() -> store.saveVote("new", 5, "")).isInstanceOf(IOException.class);
       assertThat(store.contains("new")).isFalse();
