@@ -5,6 +5,7 @@ import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.security.PeerTls;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
@@ -190,7 +191,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   /** Truncates the message, because Netty includes a hex dump of all non-TLS input. */
   private static String reason(Throwable cause) {
-    String text = String.valueOf(cause.getMessage());
+    String text = PeerTls.rootCause(cause);
     return text.length() <= MAX_REASON_CHARS ? text : text.substring(0, MAX_REASON_CHARS) + "...";
   }
 

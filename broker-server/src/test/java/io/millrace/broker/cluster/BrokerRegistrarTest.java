@@ -12,13 +12,13 @@ import org.junit.jupiter.api.Test;
 class BrokerRegistrarTest {
 
   private final FakeCluster cluster = new FakeCluster(3);
-  private final List<String> refusals = new ArrayList<>();
+  private final List<String> rejections = new ArrayList<>();
 
   private BrokerRegistrar registrar(int broker) {
     return new BrokerRegistrar(
         cluster.node(broker).metadata,
         cluster.scheduler,
-        refusals::add,
+        rejections::add,
         MetadataCommands::registerBroker,
         idx -> {});
   }
@@ -36,7 +36,7 @@ class BrokerRegistrarTest {
     cluster.scheduler.advance(100);
     assertThat(registered(2)).isEqualTo(cluster.node(2).entry());
     assertThat(registrar.isCaughtUp()).isTrue();
-    assertThat(refusals).isEmpty();
+    assertThat(rejections).isEmpty();
   }
 
   @Test
@@ -101,15 +101,15 @@ class BrokerRegistrarTest {
     BrokerEntry entry = cluster.node(2).entry();
     wiped.register(new BrokerEntry(2, new UUID(99, 2), entry.host(), entry.port(), "1", 1));
     cluster.scheduler.advance(100);
-    assertThat(refusals).hasSize(1);
-    assertThat(refusals.get(0)).contains("broker 2", new UUID(99, 2).toString());
+    assertThat(rejections).hasSize(1);
+    assertThat(rejections.get(0)).contains("broker 2", new UUID(99, 2).toString());
 
     assertThat(wiped.isCaughtUp()).isFalse();
     int committed = cluster.committed();
     wiped.register(entry);
     cluster.scheduler.advance(60_000);
     assertThat(cluster.committed()).isEqualTo(committed);
-    assertThat(refusals).hasSize(1);
+    assertThat(rejections).hasSize(1);
   }
 
   @Test

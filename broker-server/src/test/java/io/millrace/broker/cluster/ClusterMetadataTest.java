@@ -157,7 +157,7 @@ class ClusterMetadataTest {
   }
 
   @Test
-  void badRequestsAreRefusedWithoutALeader() {
+  void badRequestsAreRejectedWithoutALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);
     ClusterMetadata metadata = cluster.node(2).metadata;

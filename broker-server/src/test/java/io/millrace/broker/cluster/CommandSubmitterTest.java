@@ -113,10 +113,10 @@ class CommandSubmitterTest {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.seemDown.add(1);
     int before = cluster.forwards;
-    CompletableFuture<MetadataResult> refused = cluster.node(2).metadata.submit(IDS, 1000);
+    CompletableFuture<MetadataResult> rejected = cluster.node(2).metadata.submit(IDS, 1000);
     cluster.scheduler.advance(1000);
-    assertError(refused.join(), ErrorCode.NO_METADATA_LEADER, Outcome.NOT_DONE);
-    assertThat(refused.join().getErrorText()).contains("broker 1", "is not responding");
+    assertError(rejected.join(), ErrorCode.NO_METADATA_LEADER, Outcome.NOT_DONE);
+    assertThat(rejected.join().getErrorText()).contains("broker 1", "is not responding");
     assertThat(cluster.forwards).isEqualTo(before);
 
     CompletableFuture<MetadataResult> later = cluster.node(2).metadata.submit(IDS, 5000);
@@ -263,7 +263,7 @@ class CommandSubmitterTest {
     assertError(result, ErrorCode.REJECTED, Outcome.NOT_DONE);
     assertThat(result.getErrorText()).contains("broker 3 still votes");
     assertThat(cluster.node(1).metadata.describe(MetadataRequest.getDefaultInstance()))
-        .satisfies(told -> assertThat(told.getBrokers(2).getMetadataVoter()).isTrue());
+        .satisfies(reported -> assertThat(reported.getBrokers(2).getMetadataVoter()).isTrue());
   }
 
   @Test

@@ -243,14 +243,14 @@ public final class FakeCluster {
       return CompletableFuture.failedFuture(
           new MillraceException(ErrorCode.UNREACHABLE, "no connection to broker " + leaderId));
     }
-    CompletableFuture<MetadataResult> answer =
+    CompletableFuture<MetadataResult> reply =
         node(leaderId).metadata.submitForwarded(command, timeoutMillis);
     return switch (link) {
       case LOSES_ANSWERS ->
           CompletableFuture.failedFuture(
               new MillraceException(ErrorCode.DISCONNECTED, "connection lost"));
       case SILENT -> new CompletableFuture<>();
-      case UP, DOWN -> answer;
+      case UP, DOWN -> reply;
     };
   }
 

@@ -28,7 +28,7 @@ final class FakeReplicas implements LocalReplicas {
   }
 
   private final Map<ReplicaId, Directory> disk = new TreeMap<>();
-  private final Map<ReplicaId, Directory> aside = new TreeMap<>();
+  private final Map<ReplicaId, Directory> quarantined = new TreeMap<>();
   private final Map<ReplicaId, Directory> gone = new TreeMap<>();
   private final Set<ReplicaId> running = new TreeSet<>();
   // Known to the test only: replicas that took part in their group at some time.
@@ -83,8 +83,8 @@ final class FakeReplicas implements LocalReplicas {
     disk.get(id).foreign = true;
   }
 
-  Set<ReplicaId> aside() {
-    return new TreeSet<>(aside.keySet());
+  Set<ReplicaId> quarantined() {
+    return new TreeSet<>(quarantined.keySet());
   }
 
   boolean everStarted(ReplicaId id) {
@@ -164,7 +164,7 @@ final class FakeReplicas implements LocalReplicas {
     point();
     Directory directory = disk.remove(id);
     if (directory != null) {
-      aside.put(id, directory);
+      quarantined.put(id, directory);
     }
     point();
   }
@@ -181,7 +181,7 @@ final class FakeReplicas implements LocalReplicas {
     }
     point();
     boolean wasGone = gone.remove(id) != null;
-    if (aside.remove(id) != null || wasGone) {
+    if (quarantined.remove(id) != null || wasGone) {
       deletions++;
     }
     point();

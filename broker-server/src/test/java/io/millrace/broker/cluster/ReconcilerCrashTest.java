@@ -96,7 +96,7 @@ class ReconcilerCrashTest {
     target.addAll(replicasOf(CREATED));
     assertThat(broker.replicas.running()).as("death at point %d", point).isEqualTo(target);
     assertThat(broker.replicas.directories()).isEqualTo(target);
-    assertThat(broker.replicas.aside()).containsExactly(new ReplicaId(NEVER_WAS, 0, 0));
+    assertThat(broker.replicas.quarantined()).containsExactly(new ReplicaId(NEVER_WAS, 0, 0));
     assertThat(broker.metadata.truth().deleted(DELETED).remaining())
         .noneMatch(r -> r.replica().broker() == 2);
     assertThat(broker.metadata.truth().topic(CREATED).partitions())

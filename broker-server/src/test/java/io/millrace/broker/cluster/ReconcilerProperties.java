@@ -120,7 +120,7 @@ class ReconcilerProperties {
     }
 
     void assertNoDataIsGone() {
-      assertThat(replicas.aside())
+      assertThat(replicas.quarantined())
           .as("quarantined")
           .noneMatch(id -> metadata.truth().topic(id.topicId()) != null);
       for (TopicEntry topic : metadata.truth().topics()) {

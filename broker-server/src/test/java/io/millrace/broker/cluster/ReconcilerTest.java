@@ -219,7 +219,7 @@ class ReconcilerTest {
     leaderReportsWhoLeft(7);
     pass();
     assertThat(replicas.running()).containsExactly(successor);
-    assertThat(replicas.aside()).containsExactly(REPLICA);
+    assertThat(replicas.quarantined()).containsExactly(REPLICA);
     assertThat(metadata.truth().topic(ORDERS).partition(0).removed()).isEmpty();
   }
 
@@ -352,7 +352,7 @@ class ReconcilerTest {
     pass();
     assertThat(replicas.running()).isEmpty();
     assertThat(replicas.directories()).isEmpty();
-    assertThat(replicas.aside()).isEmpty();
+    assertThat(replicas.quarantined()).isEmpty();
     assertThat(replicas.deletions).isEqualTo(2);
     assertThat(metadata.truth().deleted(ORDERS).remaining())
         .extracting(r -> r.replica().broker())
@@ -403,7 +403,7 @@ class ReconcilerTest {
     pass();
     assertThat(replicas.running()).isEmpty();
     assertThat(replicas.directories()).isEmpty();
-    assertThat(replicas.aside()).isEmpty();
+    assertThat(replicas.quarantined()).isEmpty();
     assertThat(reconciler.problems()).isEmpty();
     assertThat(metadata.truth().deleted(ORDERS).remaining())
         .extracting(r -> r.replica().broker())
@@ -416,7 +416,7 @@ class ReconcilerTest {
     replicas.plant(unknown);
     pass();
     assertThat(replicas.directories()).isEmpty();
-    assertThat(replicas.aside()).containsExactly(unknown);
+    assertThat(replicas.quarantined()).containsExactly(unknown);
     assertThat(replicas.deletions).isZero();
   }
 
@@ -430,7 +430,7 @@ class ReconcilerTest {
     metadata.fallBackTo(0);
     caughtUp = false;
     pass();
-    assertThat(replicas.aside()).isEmpty();
+    assertThat(replicas.quarantined()).isEmpty();
     metadata.catchUp();
     caughtUp = true;
     pass();
@@ -558,7 +558,7 @@ class ReconcilerTest {
     pass();
     pass();
     pass();
-    assertThat(replicas.aside()).containsExactly(REPLICA);
+    assertThat(replicas.quarantined()).containsExactly(REPLICA);
     assertThat(replicas.deletions).isZero();
     ReplicaId successor =
         new ReplicaId(ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).idx());

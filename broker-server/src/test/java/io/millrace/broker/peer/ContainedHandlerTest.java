@@ -68,7 +68,7 @@ class ContainedHandlerTest {
 
   @Test
   void propagatesErrors() {
-    handler.thrown = new OutOfMemoryError("as told");
+    handler.thrown = new OutOfMemoryError("as reported");
 
     assertThatThrownBy(() -> contained.onResponse(null)).isInstanceOf(OutOfMemoryError.class);
   }

@@ -123,7 +123,7 @@ class NetworkFaultsProperties {
   }
 
   @Example
-  void valuesOutOfRangeAreRefusedWithTheLimit() {
+  void valuesOutOfRangeAreRejectedWithTheLimit() {
     assertThatThrownBy(() -> new Flow(false, 10_001, 0, 0))
         .hasMessage("latency of 10001 ms is not in 0 to 10000 ms");
     assertThatThrownBy(() -> new Flow(false, 0, -1, 0))

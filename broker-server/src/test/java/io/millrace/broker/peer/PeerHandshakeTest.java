@@ -58,7 +58,7 @@ class PeerHandshakeTest {
   }
 
   @Test
-  void everythingThatWasSaidIsInTheProofs() {
+  void proofsCoverTheTranscript() {
     List<PeerTranscript> transcripts =
         List.of(
             new PeerTranscript(HELLO, 1, RESPONSE),
@@ -76,7 +76,7 @@ class PeerHandshakeTest {
             new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setIncarnation("on").build()),
             new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setVersion(2).build()),
             new PeerTranscript(HELLO, 1, RESPONSE.toBuilder().setNonce(nonce(4)).build()),
-            // The same letters, cut elsewhere.
+            // The same characters with a different field boundary.
             new PeerTranscript(
                 HELLO.toBuilder().setIncarnation("twoh").setHost("ost").build(), 1, RESPONSE));
     Set<String> proofs = new HashSet<>();
@@ -88,7 +88,7 @@ class PeerHandshakeTest {
   }
 
   @Test
-  void aProofIsOfItsDirectionAndItsSecret() {
+  void proofsDependOnDirectionAndSecret() {
     PeerTranscript transcript = new PeerTranscript(HELLO, 1, RESPONSE);
     byte[] initiator = transcript.initiatorProof(SECRET);
     byte[] acceptor = transcript.acceptorProof(SECRET);
@@ -99,8 +99,6 @@ class PeerHandshakeTest {
     assertThat(transcript.isInitiatorProof(initiator, ClusterSecret.random())).isFalse();
     assertThat(transcript.isInitiatorProof(new byte[0], SECRET)).isFalse();
   }
-
-  // ------------------------------------------------------------------------ the side that calls
 
   private static OutgoingHandshake handshake(PeerNetwork.PeerCheck check) {
     PeerNetwork.LocalIdentity identity =
@@ -119,26 +117,27 @@ class PeerHandshakeTest {
   }
 
   @Test
-  void theOneWhoCallsAsksForAProofToo() {
+  void initiatorVerifiesTheAcceptorsProof() {
     OutgoingHandshake handshake = handshake((broker, incarnation) -> null);
     assertThat(handshake.onHelloResponse(RESPONSE)).isNull();
     PeerTranscript transcript = new PeerTranscript(handshake.hello(), 1, RESPONSE);
     assertThat(transcript.isInitiatorProof(handshake.proof().getProof().toByteArray(), SECRET))
         .isTrue();
-    String refusal =
+    String rejection =
         "it does not know the secret of this cluster; give all brokers the same"
             + " cluster.secret.file";
-    assertThat(handshake.onProofResponse(proof(new byte[ClusterSecret.BYTES]))).isEqualTo(refusal);
-    // Sent back: what this broker itself has shown.
+    assertThat(handshake.onProofResponse(proof(new byte[ClusterSecret.BYTES])))
+        .isEqualTo(rejection);
+    // A reflected proof.
     assertThat(handshake.onProofResponse(proof(handshake.proof().getProof().toByteArray())))
-        .isEqualTo(refusal);
+        .isEqualTo(rejection);
     assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(ClusterSecret.random()))))
-        .isEqualTo(refusal);
+        .isEqualTo(rejection);
     assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(SECRET)))).isNull();
   }
 
   @Test
-  void theOneWhoCallsIsTalkedToByTheRightBrokerOnly() {
+  void initiatorRejectsTheWrongBroker() {
     assertThat(
             handshake((broker, incarnation) -> null)
                 .onHelloResponse(RESPONSE.toBuilder().setBrokerId(3).build()))
@@ -156,10 +155,8 @@ class PeerHandshakeTest {
         .isNotEqualTo(handshake((broker, incarnation) -> null).hello().getNonce());
   }
 
-  // ------------------------------------------------------------------------------------- secret
-
   @Test
-  void aSecretComesBackFromItsText() {
+  void secretRoundTrips() {
     ClusterSecret secret = ClusterSecret.random();
     assertThat(secret.print()).hasSize(64);
     assertThat(ClusterSecret.parse(" " + secret.print() + "\n").print()).isEqualTo(secret.print());
@@ -168,7 +165,7 @@ class PeerHandshakeTest {
   }
 
   @Test
-  void aWrongTextIsRefusedAndNotShown() {
+  void rejectsAMalformedSecretWithoutLeakingIt() {
     String almost = "ab".repeat(31) + "a";
     assertThatThrownBy(() -> ClusterSecret.parse(almost))
         .isInstanceOf(IllegalArgumentException.class)

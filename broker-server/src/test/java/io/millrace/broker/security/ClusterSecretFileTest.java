@@ -42,7 +42,7 @@ class ClusterSecretFileTest {
   }
 
   @Test
-  void aFileThatOthersMayReadIsRefused() throws IOException {
+  void aFileThatOthersMayReadIsRejected() throws IOException {
     Path file = dir.resolve("cluster.secret");
     ClusterSecretFile.createIfMissing(file);
     Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
@@ -80,7 +80,7 @@ class ClusterSecretFileTest {
     return BrokerConfig.of(properties, 256L << 20);
   }
 
-  private void refused(BrokerConfig config, String message) {
+  private void rejected(BrokerConfig config, String message) {
     assertThatThrownBy(() -> Broker.start(config, new LocalDisk(), reason -> {}))
         .isInstanceOf(ConfigException.class)
         .hasMessage(message);
@@ -95,9 +95,9 @@ class ClusterSecretFileTest {
 
   @Test
   void requiresASecretForConfiguredPeers() {
-    refused(config("3@127.0.0.1:1,2@127.0.0.1:2", null), missing("[2, 3]"));
+    rejected(config("3@127.0.0.1:1,2@127.0.0.1:2", null), missing("[2, 3]"));
     Path absent = dir.resolve("absent");
-    refused(
+    rejected(
         config("2@127.0.0.1:2", absent),
         absent
             + " does not exist; copy it from another broker, or run `broker format` to"
@@ -108,6 +108,6 @@ class ClusterSecretFileTest {
   @Test
   void requiresASecretForInitialVoters() {
     BrokerStorage.format(new LocalDisk(), dir.resolve("data"), "shop", 1, List.of(1, 2, 3));
-    refused(config("1@127.0.0.1:7171", null), missing("[2, 3]"));
+    rejected(config("1@127.0.0.1:7171", null), missing("[2, 3]"));
   }
 }

@@ -32,11 +32,6 @@ public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean starte
     return role == Role.LEAVING;
   }
 
-  /** Returns whether the replica was added to an existing group. */
-  public boolean joins() {
-    return idx > 0;
-  }
-
   ReplicaEntry asStarted() {
     return new ReplicaEntry(broker, incarnation, idx, true, role);
   }

@@ -41,18 +41,19 @@ class DecommissionDriverTest {
   }
 
   /** The first brokers are the initial voters. */
-  private void brokers(int founders, int all) {
+  private void brokers(int initialVoters, int all) {
     for (int id = 1; id <= all; id++) {
-      register(id, founders);
+      register(id, initialVoters);
     }
   }
 
-  private void register(int id, int founders) {
-    List<Integer> voters = IntStream.rangeClosed(1, founders).boxed().toList();
+  private void register(int id, int initialVoters) {
+    List<Integer> voters = IntStream.rangeClosed(1, initialVoters).boxed().toList();
     BrokerEntry broker =
         new BrokerEntry(id, FakeCluster.incarnation(id), "host" + id, 9000 + id, "1", 1);
     commit(
-        MetadataCommands.registerBroker(broker, id > founders, id > founders ? List.of() : voters));
+        MetadataCommands.registerBroker(
+            broker, id > initialVoters, id > initialVoters ? List.of() : voters));
   }
 
   private void topic(String name, UUID id, int partitions, Integer... at) {

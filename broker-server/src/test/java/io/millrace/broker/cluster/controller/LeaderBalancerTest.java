@@ -20,7 +20,7 @@ class LeaderBalancerTest {
 
   private final FakeCluster cluster = FakeCluster.started(3);
   private final List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
-  private final List<CompletableFuture<LeaderMover.Result>> answers = new ArrayList<>();
+  private final List<CompletableFuture<LeaderMover.Result>> replies = new ArrayList<>();
   private boolean active = true;
   private long term = 10;
   private LeaderBalancer driver;
@@ -28,9 +28,9 @@ class LeaderBalancerTest {
   private final LeaderMover mover =
       move -> {
         moves.add(move);
-        CompletableFuture<LeaderMover.Result> answer = new CompletableFuture<>();
-        answers.add(answer);
-        return answer;
+        CompletableFuture<LeaderMover.Result> reply = new CompletableFuture<>();
+        replies.add(reply);
+        return reply;
       };
 
   @BeforeEach
@@ -77,7 +77,7 @@ class LeaderBalancerTest {
   /** The leader hands over and the new one announces itself. */
   private void finish(int move) {
     LeaderBalancePlanner.Move done = moves.get(move);
-    answers.get(move).complete(new LeaderMover.Result(true, ""));
+    replies.get(move).complete(new LeaderMover.Result(true, ""));
     cluster.node(done.from()).leaders.localStopped(ORDERS, done.key().partition());
     cluster.lead(topic(), done.key().partition(), done.to(), ++term);
   }
@@ -137,11 +137,11 @@ class LeaderBalancerTest {
   @Test
   void skipsAPartitionAfterARejectedTransfer() {
     quiet();
-    answers.get(0).complete(new LeaderMover.Result(false, "broker 2 is 40 entries behind"));
+    replies.get(0).complete(new LeaderMover.Result(false, "broker 2 is 40 entries behind"));
     cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
     assertThat(moves.get(1).key()).isNotEqualTo(moves.get(0).key());
-    answers.get(1).completeExceptionally(new IllegalStateException("connection lost"));
+    replies.get(1).completeExceptionally(new IllegalStateException("connection lost"));
     cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(3);
     assertThat(moves.get(2).key()).isNotIn(moves.get(0).key(), moves.get(1).key());
@@ -150,7 +150,7 @@ class LeaderBalancerTest {
   @Test
   void abandonsATransferAfterTheTimeout() {
     quiet();
-    answers.get(0).complete(new LeaderMover.Result(true, ""));
+    replies.get(0).complete(new LeaderMover.Result(true, ""));
     cluster.scheduler.advance(LeaderBalancer.MOVE_TIMEOUT_MILLIS + LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
     assertThat(moves.get(1).key()).isNotEqualTo(moves.get(0).key());

@@ -63,7 +63,7 @@ class MembershipPlanTest {
   private static final RaftMember B1 = m(1, 0);
   private static final RaftMember B2 = m(2, 0);
   private static final RaftMember B3 = m(3, 0);
-  private static final Set<RaftMember> FOUNDERS = set(B1, B2, B3);
+  private static final Set<RaftMember> INITIAL_VOTERS = set(B1, B2, B3);
 
   private static void assertVoters(Step step, RaftMember... voters) {
     assertThat(step).isInstanceOf(Change.class);
@@ -72,7 +72,7 @@ class MembershipPlanTest {
 
   @Test
   void aGroupAtItsTargetIsLeftAlone() {
-    assertThat(next(B1, FOUNDERS, target(0, voter(1, 0), voter(2, 0), voter(3, 0))))
+    assertThat(next(B1, INITIAL_VOTERS, target(0, voter(1, 0), voter(2, 0), voter(3, 0))))
         .isInstanceOf(Done.class);
   }
 
@@ -86,15 +86,16 @@ class MembershipPlanTest {
   @Test
   void waitsForTheNewReplicaToResync() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
-    assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
-    assertVoters(next(B1, FOUNDERS, target, m(4, 1)), B1, B2, m(4, 1));
+    assertThat(next(B1, INITIAL_VOTERS, target)).isInstanceOf(Wait.class);
+    assertVoters(next(B1, INITIAL_VOTERS, target, m(4, 1)), B1, B2, m(4, 1));
   }
 
   @Test
   void addsALearnerWhileAVoterIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 0), learner(4, 1));
     Set<RaftMember> up = set(B1, B2, m(4, 1));
-    Step step = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up));
+    Step step =
+        MembershipPlan.next(new LeaderView(B1, true, INITIAL_VOTERS, set(), target, up, up));
     assertThat(step).isInstanceOf(Change.class);
     assertThat(((Change) step).voters()).containsExactlyInAnyOrder(B1, B2, B3);
     assertThat(((Change) step).learners()).containsExactly(m(4, 1));
@@ -122,7 +123,8 @@ class MembershipPlanTest {
   void waitsForARemainingVoterThatIsDown() {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B3, m(4, 1));
-    Step step = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up));
+    Step step =
+        MembershipPlan.next(new LeaderView(B1, true, INITIAL_VOTERS, set(), target, up, up));
     assertThat(step).isInstanceOf(Wait.class);
   }
 
@@ -131,7 +133,7 @@ class MembershipPlanTest {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(3, 1), leaving(3, 0));
     Set<RaftMember> up = set(B1, B2, m(3, 1));
     assertVoters(
-        MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, up, up)),
+        MembershipPlan.next(new LeaderView(B1, true, INITIAL_VOTERS, set(), target, up, up)),
         B1,
         B2,
         m(3, 1));
@@ -141,7 +143,7 @@ class MembershipPlanTest {
   void swapsReplicasOnTheSameBrokerFirst() {
     PartitionEntry target =
         target(2, voter(1, 0), voter(3, 1), voter(4, 2), leaving(2, 0), leaving(3, 0));
-    assertVoters(next(B1, FOUNDERS, target, m(3, 1)), B1, B2, m(3, 1));
+    assertVoters(next(B1, INITIAL_VOTERS, target, m(3, 1)), B1, B2, m(3, 1));
   }
 
   @Test
@@ -150,7 +152,7 @@ class MembershipPlanTest {
     assertThat(
             MembershipPlan.next(
                 new LeaderView(
-                    B1, false, FOUNDERS, set(), target, set(B1, m(4, 1)), set(B1, m(4, 1)))))
+                    B1, false, INITIAL_VOTERS, set(), target, set(B1, m(4, 1)), set(B1, m(4, 1)))))
         .isInstanceOf(Wait.class);
   }
 
@@ -169,9 +171,9 @@ class MembershipPlanTest {
   @Test
   void transfersLeadershipBeforeLeaving() {
     PartitionEntry target = target(1, voter(4, 1), voter(2, 0), voter(3, 0), leaving(1, 0));
-    assertThat(next(B1, FOUNDERS, target)).isInstanceOf(Wait.class);
-    assertThat(next(B1, FOUNDERS, target, m(4, 1))).isEqualTo(new MoveLeader(List.of(2, 3)));
-    assertVoters(next(B2, FOUNDERS, target, m(4, 1)), B2, B3, m(4, 1));
+    assertThat(next(B1, INITIAL_VOTERS, target)).isInstanceOf(Wait.class);
+    assertThat(next(B1, INITIAL_VOTERS, target, m(4, 1))).isEqualTo(new MoveLeader(List.of(2, 3)));
+    assertVoters(next(B2, INITIAL_VOTERS, target, m(4, 1)), B2, B3, m(4, 1));
   }
 
   @Test
@@ -179,7 +181,7 @@ class MembershipPlanTest {
     PartitionEntry target =
         target(
             3, voter(4, 1), voter(5, 2), voter(6, 3), leaving(1, 0), leaving(2, 0), leaving(3, 0));
-    Step first = next(B1, FOUNDERS, target, m(4, 1), m(5, 2), m(6, 3));
+    Step first = next(B1, INITIAL_VOTERS, target, m(4, 1), m(5, 2), m(6, 3));
     assertVoters(first, B1, B3, m(4, 1));
   }
 
@@ -199,9 +201,11 @@ class MembershipPlanTest {
     PartitionEntry target = target(1, voter(1, 0), voter(2, 0), voter(4, 1), learner(3, 0));
     Set<RaftMember> all = set(B1, B2, B3, m(4, 1));
     Step first =
-        MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(m(4, 1)), target, all, all));
-    assertThat(first).isEqualTo(new Change(new ArrayList<>(FOUNDERS), List.of()));
-    Step second = MembershipPlan.next(new LeaderView(B1, true, FOUNDERS, set(), target, all, all));
+        MembershipPlan.next(
+            new LeaderView(B1, true, INITIAL_VOTERS, set(m(4, 1)), target, all, all));
+    assertThat(first).isEqualTo(new Change(new ArrayList<>(INITIAL_VOTERS), List.of()));
+    Step second =
+        MembershipPlan.next(new LeaderView(B1, true, INITIAL_VOTERS, set(), target, all, all));
     assertVoters(second, B1, B2, m(4, 1));
     Step third =
         MembershipPlan.next(

@@ -105,13 +105,13 @@ final class MembershipSimulation {
     @Override
     public CompletableFuture<List<MemberState>> queryMembers(
         RaftGroupId key, Collection<Integer> brokers) {
-      List<MemberState> answers = new ArrayList<>();
+      List<MemberState> replies = new ArrayList<>();
       for (RaftMember name : running) {
         if (brokers.contains(name.broker()) && random.nextInt(8) != 0) {
-          answers.add(new MemberState(name, true, held.getOrDefault(name, 0L), confTerm));
+          replies.add(new MemberState(name, true, held.getOrDefault(name, 0L), confTerm));
         }
       }
-      return CompletableFuture.completedFuture(answers);
+      return CompletableFuture.completedFuture(replies);
     }
 
     @Override

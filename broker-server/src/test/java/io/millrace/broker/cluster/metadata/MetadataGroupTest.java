@@ -24,14 +24,14 @@ class MetadataGroupTest {
 
   @Test
   void notifiesListenersOncePerBatch() {
-    AtomicInteger told = new AtomicInteger();
-    group.addListener(told::incrementAndGet);
+    AtomicInteger reported = new AtomicInteger();
+    group.addListener(reported::incrementAndGet);
     apply(3, Commands.register(1));
     apply(4, Commands.register(2));
-    assertThat(told).hasValue(0);
+    assertThat(reported).hasValue(0);
     group.applyBatchEnd(4);
     group.applyBatchEnd(4);
-    assertThat(told).hasValue(1);
+    assertThat(reported).hasValue(1);
     assertThat(group.state().index()).isEqualTo(4);
     assertThat(group.state().brokers()).hasSize(2);
   }
@@ -67,10 +67,10 @@ class MetadataGroupTest {
     apply(5, Commands.create("a", new UUID(7, 1), List.of(1)));
     MetadataState before = group.state();
     group.failed("disk gone");
-    AtomicInteger told = new AtomicInteger();
-    group.addListener(told::incrementAndGet);
+    AtomicInteger reported = new AtomicInteger();
+    group.addListener(reported::incrementAndGet);
     group.replicaRestarts();
-    assertThat(told).hasValue(1);
+    assertThat(reported).hasValue(1);
     assertThat(group.failure()).isNull();
     assertThat(group.state()).isSameAs(before);
     group.restore(older, 3, 1);
@@ -99,9 +99,9 @@ class MetadataGroupTest {
     assertThatThrownBy(() -> group.apply(1, 1, time, null))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("1003");
-    ByteBuffer damaged = MetadataCommands.toBatch(Commands.register(1));
-    damaged.put(damaged.limit() - 3, (byte) (damaged.get(damaged.limit() - 3) ^ 1));
-    assertThatThrownBy(() -> group.apply(1, 1, damaged, null))
+    ByteBuffer corrupt = MetadataCommands.toBatch(Commands.register(1));
+    corrupt.put(corrupt.limit() - 3, (byte) (corrupt.get(corrupt.limit() - 3) ^ 1));
+    assertThatThrownBy(() -> group.apply(1, 1, corrupt, null))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("unreadable");
     assertThatThrownBy(() -> apply(1, MetadataCommand.getDefaultInstance()))
@@ -120,7 +120,7 @@ class MetadataGroupTest {
   }
 
   @Test
-  void proposalsAreRefusedWithoutLeadership() {
+  void proposalsAreRejectedWithoutLeadership() {
     ProposalOutcome outcome = group.propose(Commands.register(1)).join();
     assertThat(outcome)
         .isInstanceOfSatisfying(

@@ -29,7 +29,7 @@ class MetadataStateTest {
     return step.result();
   }
 
-  private static void assertRefused(MetadataResult result, ErrorCode code, String... texts) {
+  private static void assertRejected(MetadataResult result, ErrorCode code, String... texts) {
     assertThat(MetadataResults.code(result)).isEqualTo(code);
     assertThat(result.getErrorText()).contains(texts);
   }
@@ -50,9 +50,9 @@ class MetadataStateTest {
   }
 
   @Test
-  void aWipedBrokerIsRefusedUnderItsOldId() {
+  void aWipedBrokerIsRejectedUnderItsOldId() {
     UUID wiped = new UUID(99, 2);
-    assertRefused(
+    assertRejected(
         apply(Commands.register(2, wiped)),
         ErrorCode.INCARNATION_MISMATCH,
         "broker 2",
@@ -63,7 +63,7 @@ class MetadataStateTest {
 
   @Test
   void rejectsACopiedDirectory() {
-    assertRefused(
+    assertRejected(
         apply(Commands.register(4, FakeCluster.incarnation(1))),
         ErrorCode.INCARNATION_MISMATCH,
         "belongs to broker 1",
@@ -72,7 +72,7 @@ class MetadataStateTest {
   }
 
   @Test
-  void aBrokerWithoutTheClustersFeatureLevelIsRefused() {
+  void aBrokerWithoutTheClustersFeatureLevelIsRejected() {
     for (int id = 1; id <= 3; id++) {
       apply(
           MetadataCommands.registerBroker(
@@ -80,14 +80,14 @@ class MetadataStateTest {
     }
     assertThat(MetadataResults.isDone(apply(MetadataCommands.setFeatureLevel(2)))).isTrue();
     assertThat(state.featureLevel()).isEqualTo(2);
-    assertRefused(
+    assertRejected(
         apply(Commands.register(4)), ErrorCode.UNSUPPORTED_VERSION, "level 1", "2 is required");
-    assertRefused(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REJECTED, "cannot lower");
+    assertRejected(apply(MetadataCommands.setFeatureLevel(1)), ErrorCode.REJECTED, "cannot lower");
   }
 
   @Test
   void theFeatureLevelWaitsForTheOldestBroker() {
-    assertRefused(
+    assertRejected(
         apply(MetadataCommands.setFeatureLevel(2)), ErrorCode.REJECTED, "broker 1", "upgrade");
     assertThat(state.featureLevel()).isEqualTo(MetadataState.FIRST_FEATURE_LEVEL);
   }
@@ -119,9 +119,9 @@ class MetadataStateTest {
   }
 
   @Test
-  void aTakenNameIsRefused() {
+  void aTakenNameIsRejected() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
-    assertRefused(
+    assertRejected(
         apply(Commands.create("orders", SECOND, List.of(1))),
         ErrorCode.TOPIC_EXISTS,
         "orders",
@@ -132,24 +132,24 @@ class MetadataStateTest {
   }
 
   @Test
-  void aUsedTopicIdIsRefused() {
+  void aUsedTopicIdIsRejected() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
-    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
+    assertRejected(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
     apply(Commands.delete("orders", FIRST));
-    assertRefused(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
+    assertRejected(apply(Commands.create("other", FIRST, List.of(1))), ErrorCode.REJECTED, "id");
   }
 
   @Test
-  void aPlacementThatDoesNotFitTheBrokersIsRefused() {
-    assertRefused(
+  void aPlacementThatDoesNotFitTheBrokersIsRejected() {
+    assertRejected(
         apply(Commands.create("a", FIRST, List.of(1, 2, 9))), ErrorCode.NOT_READY, "broker 9");
-    assertRefused(
+    assertRejected(
         apply(Commands.create("a", FIRST, List.of(1, 2, 2))), ErrorCode.NOT_READY, "twice");
-    assertRefused(
+    assertRejected(
         apply(Commands.create("a", FIRST, List.of(1, 2, 3), List.of(1))),
         ErrorCode.NOT_READY,
         "1 brokers instead of 3");
-    assertRefused(apply(Commands.create("a", FIRST, List.of())), ErrorCode.REJECTED, "0");
+    assertRejected(apply(Commands.create("a", FIRST, List.of())), ErrorCode.REJECTED, "0");
     assertThat(state.topics()).isEmpty();
   }
 
@@ -182,10 +182,11 @@ class MetadataStateTest {
     assertThat(after.partitions()).isEqualTo(before.partitions());
     assertThat(MetadataState.ofImage(state.image())).isEqualTo(state);
 
-    assertRefused(
+    assertRejected(
         apply(Commands.alter("orders", SECOND, changes)), ErrorCode.UNKNOWN_TOPIC, "orders");
-    assertRefused(apply(Commands.alter("other", FIRST, changes)), ErrorCode.UNKNOWN_TOPIC, "other");
-    assertRefused(
+    assertRejected(
+        apply(Commands.alter("other", FIRST, changes)), ErrorCode.UNKNOWN_TOPIC, "other");
+    assertRejected(
         apply(MetadataCommands.alterTopic("orders", ByteString.EMPTY, changes)),
         ErrorCode.UNKNOWN_TOPIC,
         "orders");
@@ -193,8 +194,8 @@ class MetadataStateTest {
   }
 
   @Test
-  void deletingAnUnknownTopicIsRefused() {
-    assertRefused(
+  void deletingAnUnknownTopicIsRejected() {
+    assertRejected(
         apply(MetadataCommands.deleteTopic("orders", ByteString.EMPTY)),
         ErrorCode.UNKNOWN_TOPIC,
         "orders",
@@ -240,14 +241,14 @@ class MetadataStateTest {
   }
 
   @Test
-  void reportsOfAnotherIncarnationAreRefused() {
+  void reportsOfAnotherIncarnationAreRejected() {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
     List<ReplicaId> replica = List.of(new ReplicaId(FIRST, 0, 0));
-    assertRefused(
+    assertRejected(
         apply(MetadataCommands.replicasStarted(2, new UUID(99, 2), replica)),
         ErrorCode.INCARNATION_MISMATCH,
         "broker 2");
-    assertRefused(
+    assertRejected(
         apply(MetadataCommands.replicasRemoved(8, new UUID(99, 2), replica)),
         ErrorCode.INCARNATION_MISMATCH,
         "broker 8");
@@ -261,20 +262,20 @@ class MetadataStateTest {
     assertThat(first.getProducerIds().getFirst()).isEqualTo(1);
     assertThat(first.getProducerIds().getCount()).isEqualTo(1000);
     assertThat(second.getProducerIds().getFirst()).isEqualTo(1001);
-    assertRefused(apply(MetadataCommands.allocateProducerIds(1, 0)), ErrorCode.REJECTED, "0");
+    assertRejected(apply(MetadataCommands.allocateProducerIds(1, 0)), ErrorCode.REJECTED, "0");
     assertThat(state.nextProducerId()).isEqualTo(2001);
   }
 
   @Test
-  void malformedCommandsAreRefusedAlike() {
-    assertRefused(apply(Commands.register(0)), ErrorCode.REJECTED, "0");
+  void malformedCommandsAreRejectedAlike() {
+    assertRejected(apply(Commands.register(0)), ErrorCode.REJECTED, "0");
     MetadataCommand shortId =
         MetadataCommand.newBuilder()
             .setCreateTopic(
                 Commands.create("a", FIRST, List.of(1)).getCreateTopic().toBuilder()
                     .setId(ByteString.copyFrom(new byte[3])))
             .build();
-    assertRefused(apply(shortId), ErrorCode.REJECTED, "16 bytes");
+    assertRejected(apply(shortId), ErrorCode.REJECTED, "16 bytes");
   }
 
   @Test
@@ -288,7 +289,7 @@ class MetadataStateTest {
   }
 
   @Test
-  void anUnreadableImageIsRefused() {
+  void anUnreadableImageIsRejected() {
     assertThatThrownBy(() -> MetadataState.ofImage(ByteString.copyFromUtf8("\u0007nonsense")))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("not readable");

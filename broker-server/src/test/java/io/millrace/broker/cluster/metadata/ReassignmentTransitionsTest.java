@@ -47,7 +47,7 @@ class ReassignmentTransitionsTest {
     assertThat(MetadataState.ofImage(metadata.truth().image())).isEqualTo(metadata.truth());
   }
 
-  private String refusal(MetadataCommand command, ErrorCode code) {
+  private String rejection(MetadataCommand command, ErrorCode code) {
     MetadataState before = metadata.truth();
     MetadataResult result = metadata.commit(command);
     assertThat(MetadataResults.code(result)).isEqualTo(code);
@@ -79,10 +79,10 @@ class ReassignmentTransitionsTest {
     assertThat(orders().previousBrokers()).containsExactly(1, 2, 3);
     assertThat(orders().initialVoters()).containsExactly(1, 2, 3);
     MetadataCommand left = MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving());
-    refusal(left, ErrorCode.STALE_TERM);
+    rejection(left, ErrorCode.STALE_TERM);
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 6L)));
-    assertThat(refusal(left, ErrorCode.STALE_TERM)).contains("term 5").contains("term 6");
+    assertThat(rejection(left, ErrorCode.STALE_TERM)).contains("term 5").contains("term 6");
     commit(MetadataCommands.replicasLeft(2, KEY, 6, orders().leaving()));
     assertThat(orders().isChanging()).isFalse();
     assertThat(orders().previousBrokers()).isEmpty();
@@ -125,14 +125,14 @@ class ReassignmentTransitionsTest {
 
   @Test
   void rejectsInvalidTargetsAtomically() {
-    assertThat(refusal(target(1, 2), ErrorCode.REJECTED))
+    assertThat(rejection(target(1, 2), ErrorCode.REJECTED))
         .contains("2 brokers are named for 3 replicas");
-    assertThat(refusal(target(1, 2, 2), ErrorCode.REJECTED)).contains("broker 2 is named twice");
+    assertThat(rejection(target(1, 2, 2), ErrorCode.REJECTED)).contains("broker 2 is named twice");
     MetadataCommand old = target(1, 2, 4);
     commit(register(4, new UUID(9, 9), true));
-    assertThat(refusal(old, ErrorCode.REJECTED)).contains("assigned data directory");
+    assertThat(rejection(old, ErrorCode.REJECTED)).contains("assigned data directory");
     commit(MetadataCommands.setDraining(5, true));
-    assertThat(refusal(target(1, 2, 5), ErrorCode.REJECTED)).contains("being decommissioned");
+    assertThat(rejection(target(1, 2, 5), ErrorCode.REJECTED)).contains("being decommissioned");
   }
 
   @Test
@@ -141,7 +141,7 @@ class ReassignmentTransitionsTest {
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
     commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving()));
     UUID other = new UUID(9, 9);
-    assertThat(refusal(register(2, other, false), ErrorCode.INCARNATION_MISMATCH))
+    assertThat(rejection(register(2, other, false), ErrorCode.INCARNATION_MISMATCH))
         .contains("broker format --join");
     commit(register(2, other, true));
     assertThat(orders().voters())
@@ -173,10 +173,10 @@ class ReassignmentTransitionsTest {
 
   @Test
   void forgetsOnlyADrainedBroker() {
-    assertThat(refusal(MetadataCommands.forgetBroker(5), ErrorCode.REJECTED))
+    assertThat(rejection(MetadataCommands.forgetBroker(5), ErrorCode.REJECTED))
         .contains("is still in service");
     commit(MetadataCommands.setDraining(3, true));
-    assertThat(refusal(MetadataCommands.forgetBroker(3), ErrorCode.REJECTED))
+    assertThat(rejection(MetadataCommands.forgetBroker(3), ErrorCode.REJECTED))
         .contains("still has replicas");
     commit(MetadataCommands.setDraining(5, true));
     commit(MetadataCommands.forgetBroker(5));
@@ -188,7 +188,7 @@ class ReassignmentTransitionsTest {
   void theLastBrokersThatAreNeededAreNotDrained() {
     commit(MetadataCommands.setDraining(4, true));
     commit(MetadataCommands.setDraining(5, true));
-    assertThat(refusal(MetadataCommands.setDraining(1, true), ErrorCode.NOT_ENOUGH_BROKERS))
+    assertThat(rejection(MetadataCommands.setDraining(1, true), ErrorCode.NOT_ENOUGH_BROKERS))
         .contains("topic orders has 3 replicas")
         .contains("only 2 brokers would remain");
   }
@@ -228,7 +228,8 @@ class ReassignmentTransitionsTest {
         MetadataCommands.lossAccepted(KEY, new RaftMember(2, 0), 8, 0, "two disks");
     commit(decided);
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 9L)));
-    assertThat(refusal(decided, ErrorCode.REJECTED)).contains("replicas of orders-0 have changed");
+    assertThat(rejection(decided, ErrorCode.REJECTED))
+        .contains("replicas of orders-0 have changed");
     assertThat(orders().soleSurvivor()).isNull();
   }
 

@@ -18,10 +18,10 @@ class TopicSettingsRulesTest {
     return TopicSettings.newBuilder();
   }
 
-  private static void assertRefused(TopicSettings.Builder settings, String... texts) {
-    var refusal = rejection(() -> TopicSettingsRules.checkSettings(settings.build()));
-    assertThat(refusal.code()).isEqualTo(ErrorCode.INVALID_SETTING);
-    assertThat(refusal.getMessage()).contains(texts);
+  private static void assertRejected(TopicSettings.Builder settings, String... texts) {
+    var rejection = rejection(() -> TopicSettingsRules.checkSettings(settings.build()));
+    assertThat(rejection.code()).isEqualTo(ErrorCode.INVALID_SETTING);
+    assertThat(rejection.getMessage()).contains(texts);
   }
 
   private static void assertAllowed(TopicSettings.Builder settings) {
@@ -37,10 +37,10 @@ class TopicSettingsRulesTest {
   @ParameterizedTest
   @ValueSource(
       strings = {"", ".", "..", "-a", "a b", "a/b", "a\nb", "ä", "__offsets", "a*", "../x", "a\0"})
-  void refusesNames(String name) {
-    var refusal = rejection(() -> TopicSettingsRules.checkName(name));
-    assertThat(refusal.code()).isEqualTo(ErrorCode.INVALID_TOPIC_NAME);
-    assertThat(refusal.getMessage()).doesNotContain("\n").doesNotContain("\0");
+  void rejectsNames(String name) {
+    var rejection = rejection(() -> TopicSettingsRules.checkName(name));
+    assertThat(rejection.code()).isEqualTo(ErrorCode.INVALID_TOPIC_NAME);
+    assertThat(rejection.getMessage()).doesNotContain("\n").doesNotContain("\0");
   }
 
   @Test
@@ -79,8 +79,8 @@ class TopicSettingsRulesTest {
 
   @ParameterizedTest
   @ValueSource(ints = {2, 4})
-  void evenReplicaCountsAreRefusedWithTheReason(int replicas) {
-    assertRefused(
+  void evenReplicaCountsAreRejectedWithTheReason(int replicas) {
+    assertRejected(
         settings().setReplicas(replicas),
         "replicas " + replicas,
         "1, 3 or 5",
@@ -89,24 +89,24 @@ class TopicSettingsRulesTest {
 
   @ParameterizedTest
   @ValueSource(ints = {-1, 6, 7, 100})
-  void otherReplicaCountsAreRefused(int replicas) {
-    assertRefused(settings().setReplicas(replicas), "replicas " + replicas, "1, 3 or 5");
+  void otherReplicaCountsAreRejected(int replicas) {
+    assertRejected(settings().setReplicas(replicas), "replicas " + replicas, "1, 3 or 5");
   }
 
   @Test
   void boundsAreInclusiveAndNamed() {
     assertAllowed(settings().setPartitions(1000).setReplicas(5));
-    assertRefused(settings().setPartitions(1001), "1001", "1 to 1000");
-    assertRefused(settings().setPartitions(-1), "-1", "1 to 1000");
+    assertRejected(settings().setPartitions(1001), "1001", "1 to 1000");
+    assertRejected(settings().setPartitions(-1), "-1", "1 to 1000");
     assertAllowed(settings().setSegmentBytes(64 << 10));
     assertAllowed(settings().setSegmentBytes(1 << 30));
-    assertRefused(settings().setSegmentBytes((64 << 10) - 1), "65535", "65536 to 1073741824");
-    assertRefused(settings().setSegmentBytes((1 << 30) + 1), "1073741825");
-    assertRefused(settings().setSegmentBytes(-1), "-1");
+    assertRejected(settings().setSegmentBytes((64 << 10) - 1), "65535", "65536 to 1073741824");
+    assertRejected(settings().setSegmentBytes((1 << 30) + 1), "1073741825");
+    assertRejected(settings().setSegmentBytes(-1), "-1");
     assertAllowed(settings().setMaxRecordBytes(1024));
     assertAllowed(settings().setMaxRecordBytes(16 << 20));
-    assertRefused(settings().setMaxRecordBytes(1023), "1023", "1024 to 16777216");
-    assertRefused(settings().setMaxRecordBytes((16 << 20) + 1), "16777217");
+    assertRejected(settings().setMaxRecordBytes(1023), "1023", "1024 to 16777216");
+    assertRejected(settings().setMaxRecordBytes((16 << 20) + 1), "16777217");
   }
 
   @Test
@@ -114,25 +114,25 @@ class TopicSettingsRulesTest {
     TopicSettings.Builder interval = settings().setFsync(FsyncPolicy.FSYNC_INTERVAL);
     assertAllowed(interval.clone().setFsyncIntervalMillis(1));
     assertAllowed(interval.clone().setFsyncIntervalMillis(60_000));
-    assertRefused(interval.clone().setFsyncIntervalMillis(60_001), "60001", "1 to 60000 ms");
-    assertRefused(interval.clone().setFsyncIntervalMillis(-5), "-5");
-    assertRefused(
+    assertRejected(interval.clone().setFsyncIntervalMillis(60_001), "60001", "1 to 60000 ms");
+    assertRejected(interval.clone().setFsyncIntervalMillis(-5), "-5");
+    assertRejected(
         settings().setFsync(FsyncPolicy.FSYNC_ALWAYS).setFsyncIntervalMillis(100),
         "100 ms",
         "fsync=interval");
-    assertRefused(settings().setFsyncIntervalMillis(100), "fsync=interval");
-    assertRefused(settings().setFsyncValue(17), "17", "always, interval or os");
+    assertRejected(settings().setFsyncIntervalMillis(100), "fsync=interval");
+    assertRejected(settings().setFsyncValue(17), "17", "always, interval or os");
   }
 
   @Test
   void limitsOfAgeAndSizeHaveBounds() {
     assertAllowed(settings().setRetentionMillis(1000).setRetentionBytes(1 << 20));
-    assertRefused(settings().setRetentionMillis(999), "retention time 999 ms", "1000 to");
-    assertRefused(settings().setRetentionMillis(-1), "-1");
-    assertRefused(settings().setRetentionBytes((1 << 20) - 1), "1048575", "1048576 to");
-    assertRefused(settings().setSegmentMillis(999), "segment time 999 ms");
+    assertRejected(settings().setRetentionMillis(999), "retention time 999 ms", "1000 to");
+    assertRejected(settings().setRetentionMillis(-1), "-1");
+    assertRejected(settings().setRetentionBytes((1 << 20) - 1), "1048575", "1048576 to");
+    assertRejected(settings().setSegmentMillis(999), "segment time 999 ms");
     assertAllowed(settings().setRetentionBytes(1 << 20).setSegmentBytes(1 << 20));
-    assertRefused(
+    assertRejected(
         settings().setRetentionBytes(1 << 20).setSegmentBytes((1 << 20) + 1),
         "segment bytes 1048577",
         "at most retention bytes 1048576");
@@ -141,9 +141,9 @@ class TopicSettingsRulesTest {
   @Test
   void maxPartitionBytesMustExceedRetention() {
     assertAllowed(settings().setMaxPartitionBytes(1 << 20));
-    assertRefused(settings().setMaxPartitionBytes(1000), "max partition bytes 1000", "1048576 to");
+    assertRejected(settings().setMaxPartitionBytes(1000), "max partition bytes 1000", "1048576 to");
     assertAllowed(settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(1 << 20));
-    assertRefused(
+    assertRejected(
         settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(2 << 20),
         "max partition bytes 2097152",
         "above retention bytes 2097152");
@@ -230,9 +230,9 @@ class TopicSettingsRulesTest {
     TopicSettingsRules.checkBrokers(5, 5, 3);
     rejection(() -> TopicSettingsRules.checkBrokers(5, 5, 2));
     rejection(() -> TopicSettingsRules.checkBrokers(3, 2, 2));
-    var refusal = rejection(() -> TopicSettingsRules.checkBrokers(3, 3, 1));
-    assertThat(refusal.code()).isEqualTo(ErrorCode.NOT_ENOUGH_BROKERS);
-    assertThat(refusal.getMessage())
+    var rejection = rejection(() -> TopicSettingsRules.checkBrokers(3, 3, 1));
+    assertThat(rejection.code()).isEqualTo(ErrorCode.NOT_ENOUGH_BROKERS);
+    assertThat(rejection.getMessage())
         .contains("replicas 3", "3 are registered", "1 of them reachable");
   }
 

@@ -117,7 +117,7 @@ class AppendEntriesGuardTest {
   }
 
   @Test
-  void lengthsBeyondTheDataAreRefused() {
+  void lengthsBeyondTheDataAreRejected() {
     AppendEntriesRequest request =
         request(2, 4, 2)
             .addEntries(data(2, 100))

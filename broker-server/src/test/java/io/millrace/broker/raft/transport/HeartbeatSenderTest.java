@@ -329,7 +329,7 @@ class HeartbeatSenderTest {
             }
           }
           switch (fate) {
-            case 0 -> throw PeerRequestException.notSent("refused");
+            case 0 -> throw PeerRequestException.notSent("rejected");
             case 1 ->
                 clock.schedule(
                     () -> handler.onFailure(PeerRequestException.timedOut("lost")),
