@@ -7,13 +7,15 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
@@ -24,344 +26,292 @@ import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One broker: the lives of its {@link BrokerParts parts}, from the start to the stop.
+ * A running broker. This class defines the order in which the layers start and stop.
  *
- * <p>Threads: {@link #start}, {@link #close} and {@link #kill} block and belong to the embedder's
- * thread; everything else is safe from any.
- *
- * <p>Durability: {@link #close} hands leaders over, answers what is in flight, writes checkpoints,
- * syncs every log, and leaves the mark of a clean stop. {@link #kill} leaves what a killed process
- * leaves.
- *
- * <p>Errors: a start that fails throws with one line and leaves nothing running and nothing
- * changed. What makes a running broker unfit (its directory is not the one that the cluster knows)
- * is told to the fatal handler, once.
+ * <p>Thread-safe. Starting and stopping block, so they must not run on the broker's own threads.
  */
 public final class Broker implements AutoCloseable {
 
-  private static final Logger LOG = LoggerFactory.getLogger(Broker.class);
-
   public static final String VERSION = "0.1.0";
 
-  /** Highest feature level whose log entries this version understands. */
-  static final int FEATURE_LEVEL = MetadataState.MAX_FEATURE_LEVEL;
+  private static final Logger LOG = LoggerFactory.getLogger(Broker.class);
 
-  private static final long HAND_OVER_MILLIS = 5000;
-  private static final long DRAIN_MILLIS = 3000;
+  private static final long TRANSFER_TIMEOUT_MILLIS = 5000;
+  private static final long DRAIN_TIMEOUT_MILLIS = 3000;
   private static final long RECOVERY_CHECK_MILLIS = 500;
   private static final long DISK_CHECK_MILLIS = 1000;
-  private static final long DISK_CHECK_WHEN_LOW_MILLIS = 100;
+  private static final long LOW_DISK_CHECK_MILLIS = 100;
 
-  private final BrokerConfig config;
-  private final BrokerParts parts;
+  private final BrokerContext context;
+  private final RaftLayer raft;
+  private final ClusterLayer cluster;
+  private final PartitionLayer partitions;
+  private final ApiLayer api;
+  private volatile InetSocketAddress advertised;
   private volatile boolean stopped;
 
   /**
-   * Starts a broker and returns when it listens; its replicas start in the background.
+   * Starts a broker and returns once it is listening. Its replicas open in the background.
    *
-   * @param fatal told why this broker must not go on, at most once; the embedder stops it
+   * @param onFatalError called at most once, on the failing thread, with the reason for a fatal
+   *     error. It may halt the process. If it returns, the broker {@linkplain #kill kills} itself.
+   * @throws IOException if the address cannot be bound or a file cannot be opened
    */
-  public static Broker start(BrokerConfig config, Disk disk, Consumer<String> fatal)
+  public static Broker start(BrokerConfig config, Disk disk, Consumer<String> onFatalError)
       throws IOException {
+    int id = config.get(BrokerConfig.BROKER_ID);
     PeerCredentials credentials = PeerSecurity.load(config);
     JRaftRuntime.ensureStarted();
+    CompletableFuture<Broker> started = new CompletableFuture<>();
+    Consumer<String> stopAction =
+        onFatalError.andThen(reason -> started.thenAccept(Broker::killInBackground));
     DataDirectory directory =
         BrokerStorage.open(
-            disk,
-            config.get(BrokerConfig.DATA_DIR),
-            config.get(BrokerConfig.BROKER_ID),
-            config.get(BrokerConfig.CLUSTER_ID));
+            disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.CLUSTER_ID));
     Broker broker = null;
     try {
-      PeerSecurity.requireSecret(
-          credentials, config.get(BrokerConfig.BROKER_ID), directory.bootstrapVoters());
-      broker = new Broker(config, new BrokerParts(config, credentials, disk, directory, fatal));
-      broker.run();
+      PeerSecurity.requireSecret(credentials, id, directory.bootstrapVoters());
+      var handler = new FatalErrorHandler(stopAction);
+      broker = new Broker(new BrokerContext(config, credentials, disk, directory, handler));
+      broker.startLayers();
+      started.complete(broker);
       return broker;
-    } catch (IOException | RuntimeException e) {
-      if (broker != null) {
-        broker.kill();
-      } else {
+    } finally {
+      if (broker == null) {
         directory.close();
+      } else if (!started.isDone()) {
+        broker.kill();
       }
-      throw e;
     }
   }
 
-  private Broker(BrokerConfig config, BrokerParts parts) {
-    this.config = config;
-    this.parts = parts;
+  private Broker(BrokerContext context) throws IOException {
+    this.context = context;
+    raft = new RaftLayer(context, this::address, this::brokersOf);
+    cluster = new ClusterLayer(context, raft, this::transferLeadership);
+    partitions = new PartitionLayer(context, raft, cluster);
+    api = new ApiLayer(context, raft, cluster, partitions);
   }
 
-  /**
-   * The order: first what answers, then what asks. Others may connect as soon as the server
-   * listens; nothing of this broker takes part in the cluster before the metadata replica runs, and
-   * nobody is told of this broker before everything that acts on the metadata is there.
-   */
-  private void run() throws IOException {
-    parts.advertised = config.get(BrokerConfig.ADVERTISED).resolve();
-    InetSocketAddress bound = parts.server.start(config.get(BrokerConfig.LISTEN).resolve());
-    if (config.get(BrokerConfig.ADVERTISED).port() == 0) {
-      parts.advertised =
-          InetSocketAddress.createUnresolved(
-              config.get(BrokerConfig.ADVERTISED).host(), bound.getPort());
-    }
-    parts.metadataGroup.addListener(parts.others::metadataChanged);
-    parts.network.addConnectListener(parts.announcer::peerConnected);
-    parts.others.watch(
-        new FailureDetector.Listener() {
-          @Override
-          public void down(int brokerId, String reason) {
-            parts.replicas.brokerDown(brokerId);
-          }
+  private Collection<Integer> brokersOf(String raftGroup) {
+    return raft.peers.holdersOf(raftGroup, partitions.local.idOf(raftGroup));
+  }
 
-          @Override
-          public void up(int brokerId) {
-            parts.replicas.brokerUp(brokerId);
-          }
-        });
-    parts.directory.bootstrapVoters().forEach(parts.network::addPeer);
-    config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(parts.network::addPeer);
-    parts.metadataReplica.start();
-    parts.announcer.start();
-    parts.reconcilerThread.start();
-    parts.membership.start();
-    parts.retention.start();
-    parts.transfers.start();
-    parts.balancer.start();
-    parts.groups.start();
-    parts.registrar.register(
+  /** Listens first so that peers can connect, and registers last, when everything is running. */
+  private void startLayers() throws IOException {
+    HostPort configured = context.config.get(BrokerConfig.ADVERTISED);
+    advertised = configured.resolve();
+    InetSocketAddress bound = api.server.start(context.config.get(BrokerConfig.LISTEN).resolve());
+    if (configured.port() == 0) {
+      advertised = InetSocketAddress.createUnresolved(configured.host(), bound.getPort());
+    }
+    raft.start();
+    cluster.start();
+    partitions.start();
+    cluster.registrar.register(
         new BrokerEntry(
-            parts.identity.id(),
-            parts.identity.incarnation(),
-            parts.advertised.getHostString(),
-            parts.advertised.getPort(),
+            context.self.id(),
+            context.self.incarnation(),
+            advertised.getHostString(),
+            advertised.getPort(),
             VERSION,
-            FEATURE_LEVEL));
-    parts.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
-    parts.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
+            MetadataState.MAX_FEATURE_LEVEL));
+    context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
+    context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
   }
 
   private void checkDisk() {
     if (stopped) {
       return;
     }
-    try {
-      parts.copies.execute(parts.diskSpace::check);
-    } catch (RejectedExecutionException e) {
-      LOG.debug("no look at the disk, the broker stops", e);
-      return;
-    }
-    boolean near = parts.diskSpace.freeBytes() < 4 * parts.diskSpace.limits().lowBytes();
-    parts.scheduler.schedule(
-        near ? DISK_CHECK_WHEN_LOW_MILLIS : DISK_CHECK_MILLIS, this::checkDisk);
+    DiskSpace space = context.diskSpace;
+    context.diskPool.execute(space::check);
+    boolean low = space.freeBytes() < 4 * space.limits().lowBytes();
+    context.scheduler.schedule(low ? LOW_DISK_CHECK_MILLIS : DISK_CHECK_MILLIS, this::checkDisk);
   }
 
+  /** Clears the record of an unclean shutdown once every replica has recovered from it. */
   private void checkRecovered() {
     if (stopped) {
       return;
     }
-    // Before the rest: what no pass has come to yet has no state that could be settled.
-    if (parts.registrar.isCaughtUp(parts.reconciler.lastReconciled())
-        && parts.replicas.allSettled()
-        && parts.reconciler.problems().isEmpty()) {
+    // Check the reconciler first, because allSettled() ignores replicas that it has not opened yet.
+    if (cluster.registrar.isCaughtUp(partitions.reconciler.lastReconciled())
+        && raft.replicas.allSettled()
+        && partitions.reconciler.problems().isEmpty()) {
       try {
-        parts.directory.markRecovered();
+        context.directory.markRecovered();
         return;
       } catch (DataDirectoryException e) {
-        LOG.warn("the end of the recovery cannot be noted yet: {}", e.getMessage());
+        LOG.warn("Failed to record that recovery is complete; will retry: {}", e.getMessage());
       }
     }
-    parts.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
+    context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
   }
 
-  /** A broker listens at this address now: it said so itself, or whoever started it says so. */
+  /** Sets a peer's address. Embedded brokers need this, because they use ephemeral ports. */
   public void updatePeerAddress(int brokerId, String host, int port) {
-    parts.others.updateAddress(brokerId, host, port);
-  }
-
-  // -------------------------------------------------------------------------------- its parts
-
-  public BrokerConfig config() {
-    return config;
+    raft.peers.updateAddress(brokerId, host, port);
   }
 
   public LocalBroker identity() {
-    return parts.identity;
+    return context.self;
   }
 
-  /** Where clients and other brokers reach this broker. */
+  /** Returns the advertised address. */
   public InetSocketAddress address() {
-    return parts.advertised;
+    return advertised;
   }
 
   public NetworkFaults faults() {
-    return parts.network.faults();
+    return raft.network.faults();
   }
 
   public MetadataService metadata() {
-    return parts.metadata;
+    return cluster.metadata;
   }
 
-  /** State of every replica of this broker. Takes locks of their nodes. */
+  /** Returns the status of every local replica. Takes Raft node locks. */
   public List<ReplicaStatus> replicaStatus() {
-    return parts.status.replicas("");
+    return api.status.replicas("");
   }
 
-  /** Budgets and counters by name. */
   public List<Gauge> gauges() {
-    return parts.status.gauges();
+    return api.status.gauges();
   }
 
-  /** Broker id of the metadata leader that this broker knows, 0 = none. */
+  /** Returns the metadata leader's broker id, or 0 if it is unknown. */
   public int metadataLeader() {
-    return parts.metadataGroup.leader();
+    return raft.metadataGroup.leader();
   }
 
-  /** True if both connections to the other broker are up, its identity checked. */
+  /** Returns whether this broker has authenticated connections to the peer. */
   public boolean knowsPeer(int brokerId) {
-    return parts.network.isConnected(brokerId);
+    return raft.network.isConnected(brokerId);
   }
 
-  /** True if this broker leads the metadata group, is ready, and hears a majority. */
+  /** Returns whether a majority confirms this broker as the metadata leader. */
   public boolean leadsMetadata() {
-    return parts.metadataGroup.isFresh();
+    return raft.metadataGroup.isFresh();
   }
 
-  /** Hands a partition that this broker leads to another one; completed when that has begun. */
+  /** Transfers a partition's leadership. The future completes when the transfer has started. */
   public CompletableFuture<LeaderMover.Result> moveLeader(UUID topicId, int partition, int to) {
-    return parts.transfers.move(
-        new LeaderBalancePlanner.Move(
-            new RaftGroupId(topicId, partition), parts.identity.id(), to));
+    return transferLeadership(
+        new LeaderBalancePlanner.Move(new RaftGroupId(topicId, partition), context.self.id(), to));
   }
 
-  /** Hands the leadership of the metadata group, and so the coordination of groups, to another. */
+  private CompletableFuture<LeaderMover.Result> transferLeadership(LeaderBalancePlanner.Move move) {
+    return partitions.transfers.move(move);
+  }
+
+  /** Transfers metadata leadership, and returns whether the transfer has started. */
   public boolean moveMetadataLeader(int to) {
-    Replica replica = parts.replicas.running(MetadataGroup.NAME);
-    return replica != null && parts.metadataGroup.isReady() && replica.transferLeadership(to);
+    Replica replica = raft.replicas.running(MetadataGroup.NAME);
+    return replica != null && raft.metadataGroup.isReady() && replica.transferLeadership(to);
   }
 
-  // ---------------------------------------------------------------------------------- stopping
-
-  /** Stops cleanly: other brokers lead before this one goes. */
+  /**
+   * Shuts down gracefully: transfers leadership, completes in-flight requests, fsyncs all logs and
+   * records the clean shutdown.
+   */
   @Override
   public void close() {
-    stop(HAND_OVER_MILLIS);
+    shutDown(true);
   }
 
-  /** As {@link #close}, for a cluster that stops as a whole. */
+  /** Like {@link #close}, but without leadership transfers. Use it to stop a whole cluster. */
   public void closeWithoutHandOver() {
-    stop(0);
+    shutDown(false);
   }
 
-  private void stop(long handOverMillis) {
+  private synchronized void shutDown(boolean transferLeadership) {
     if (stopped) {
       return;
     }
-    LOG.info("broker {} stops", parts.identity.id());
-    stopped = true;
-    stopBalancing();
+    LOG.info("Shutting down broker {}", context.self.id());
+    beginStop();
     try {
-      if (handOverMillis > 0) {
-        parts.transfers.transferAll(handOverMillis);
+      if (transferLeadership) {
+        partitions.transfers.transferAll(TRANSFER_TIMEOUT_MILLIS);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    // Now clients are sent to the new leaders, while those that wait for an answer still get it:
-    // what is appended is answered by the replicas, which run until the server is empty.
-    parts.partitions.all().forEach(Partition::shutDown);
-    parts.groups.close();
-    if (!parts.server.drain(DRAIN_MILLIS)) {
-      LOG.warn("{} requests were not answered before the stop", parts.server.inFlightRequests());
+    // Redirect clients, but keep the replicas running until all responses are sent.
+    partitions.local.all().forEach(Partition::shutDown);
+    cluster.groups.close();
+    if (!api.server.drain(DRAIN_TIMEOUT_MILLIS)) {
+      LOG.warn("Shutting down with {} requests still in flight", api.server.inFlightRequests());
     }
-    stopParts();
-    // Last, and only if it is true: the next start trusts every log to its end because of it.
-    if (parts.replicas.allSynced()) {
-      parts.directory.closeCleanly();
-      LOG.info("broker {} has stopped", parts.identity.id());
+    stopLayers();
+    // After a clean shutdown, the next start trusts every log up to its end.
+    if (raft.replicas.allSynced()) {
+      context.directory.closeCleanly();
+      LOG.info("Broker {} has stopped", context.self.id());
     } else {
-      parts.directory.close();
-      LOG.error(
-          "broker {} has stopped without a mark of it: a log is not on disk", parts.identity.id());
+      context.directory.close();
+      LOG.error("Broker {} stopped uncleanly, because a log was not fsynced", context.self.id());
     }
   }
 
-  /**
-   * Stops without handing over and without the mark of a clean stop; for tests and failed starts.
-   */
-  public void kill() {
+  /** Stops abruptly. To peers and to the next start, this looks like a crash. */
+  public synchronized void kill() {
     if (stopped) {
       return;
     }
+    faults().isolateFromAll();
+    beginStop();
+    cluster.groups.close();
+    stopLayers();
+    context.directory.close();
+  }
+
+  /** The failing thread cannot call {@link #kill}, which waits for that thread to exit. */
+  private void killInBackground() {
+    context.executors.newThread("kill", this::kill).start();
+  }
+
+  /** Stops the tasks that could bring leadership back to this broker. */
+  private void beginStop() {
     stopped = true;
-    // First: nothing that the closing does may reach the others, as nothing of a killed process.
-    parts.network.faults().isolateFromAll();
-    stopBalancing();
-    parts.groups.close();
-    stopParts();
-    parts.directory.close();
+    cluster.balancer.close();
+    cluster.registrar.close();
   }
 
-  /** It moves no leaders about and registers no more: both would undo the handing over. */
-  private void stopBalancing() {
-    parts.balancer.close();
-    parts.registrar.close();
+  /** Stops each component before the ones that it uses. */
+  private void stopLayers() {
+    raft.peers.close(); // Otherwise closing the connections would report the peers as down.
+    partitions.stopBackgroundTasks();
+    cluster.announcer.close();
+    raft.replicas.close(); // Writes checkpoints and fsyncs the logs.
+    partitions.transfers.close();
+    partitions.fetches.close();
+    raft.network.close();
+    api.server.close();
+    raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);
+    closeOrWarn("the Raft transport", raft.transport::close);
+    context.stopThreads();
+    closeOrWarn("the Raft hard state", raft.hardState::close);
   }
 
-  /**
-   * Each part before those that it uses; the directory, which holds the lock, is not among them.
-   */
-  private void stopParts() {
-    // Nobody is called down because this broker does not listen any more.
-    parts.others.close();
-    // What acts by itself, and would begin anew what is being ended: through the replicas below.
-    parts.membership.close();
-    parts.reconciler.stop();
-    parts.reconcilerThread.close();
-    parts.announcer.close();
-    parts.retention.close();
-    // Checkpoints and last fsyncs, while network, votes and timers are there for their nodes.
-    parts.replicas.close();
-    // It works on replicas that are closed now, and fetches wait for partitions that are.
-    parts.transfers.close();
-    parts.fetches.close();
-    // Nothing is left that sends, or that an answer would be for.
-    parts.network.close();
-    parts.server.close();
-    parts.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);
-    parts.readers.shutdownNow();
-    parts.copies.shutdownNow();
-    parts.operators.shutdownNow();
-    closeStep("peer requests", parts.peerRequests::close);
-    // What it waits for ends at its deadline; nothing schedules any more when the two clocks go.
-    parts.scheduler.close();
-    parts.timer.stop();
-    // After every replica, whose votes and sync marks it holds.
-    closeStep("votes", parts.votes::close);
-  }
-
-  private interface Step {
-    void run() throws Exception;
-  }
-
-  private static void closeStep(String what, Step step) {
+  private static void closeOrWarn(String name, AutoCloseable resource) {
     try {
-      step.run();
+      resource.close();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } catch (Exception e) {
-      LOG.warn("{} not closed cleanly", what, e);
+      LOG.warn("Failed to close {}", name, e);
     }
   }
 }

@@ -145,7 +145,7 @@ class BrokerMainIT {
     ends(
         start("--config", config(0).toString()),
         1,
-        "millrace broker: data directory " + real + " is in use by process " + first.pid() + ";");
+        "millrace broker: Data directory " + real + " is in use by process " + first.pid() + ".");
 
     first.destroy();
     assertThat(first.waitFor(30, TimeUnit.SECONDS)).isTrue();
@@ -154,7 +154,10 @@ class BrokerMainIT {
 
   @Test
   void haltsWhenDirectMemoryIsExhausted() throws Exception {
-    Process broker = start("--config", config(0, "max.frame.bytes=128MiB").toString());
+    Process broker =
+        start(
+            "--config",
+            config(0, "max.frame.bytes=128MiB", "fetch.response.bytes=128MiB").toString());
     try (RawClient client = new RawClient(awaitReady(broker))) {
       client.hello();
       ByteBuf prefix =

@@ -1,5 +1,8 @@
 package io.millrace.common;
 
+import java.util.Arrays;
+import java.util.stream.Collectors;
+import java.util.Map;
 import static io.millrace.common.Outcome.DONE;
 import static io.millrace.common.Outcome.NOT_DONE;
 import static io.millrace.common.Outcome.UNKNOWN;
@@ -101,20 +104,11 @@ public enum ErrorCode {
   UNREACHABLE(1004, NOT_DONE, true, "Check the address and that the broker is running."),
   DISCONNECTED(1005, UNKNOWN, true, "The connection was lost. Retry with the same sequence."),
   INTERRUPTED(1006, UNKNOWN, false, "The wait was interrupted. The request may still complete."),
-  INVALID_ARGUMENT(1007, NOT_DONE, false, "Correct the argument."),
   UNREADABLE_BATCH(1008, NOT_DONE, false, "Raise the decompression limit, or seek past the batch.");
 
-  private static final ErrorCode[] WIRE = new ErrorCode[64];
+  private static final Map<Integer, ErrorCode> BY_NUMBER = Arrays.stream(values()).collect(Collectors.toMap(ErrorCode::number, code -> code));
 
-  static {
-    for (ErrorCode code : values()) {
-      if (code.number < WIRE.length) {
-        WIRE[code.number] = code;
-      }
-    }
-  }
-
-  private final int number;
+private final int number;
   private final Outcome outcome;
   private final boolean retriable;
   private final String advice;
@@ -126,11 +120,13 @@ public enum ErrorCode {
     this.advice = advice;
   }
 
-  public int number() {
+  /** Returns the number that identifies this error on the wire. */
+public int number() {
     return number;
   }
 
-  public Outcome outcome() {
+  /** Returns whether the request may have taken effect. */
+public Outcome outcome() {
     return outcome;
   }
 
@@ -149,15 +145,6 @@ public enum ErrorCode {
    * #SERVER_ERROR}, because its outcome must be treated as unknown.
    */
   public static ErrorCode of(int number) {
-    if (number >= 0 && number < WIRE.length) {
-      ErrorCode code = WIRE[number];
-      return code == null ? SERVER_ERROR : code;
-    }
-    for (ErrorCode code : values()) {
-      if (code.number == number) {
-        return code;
-      }
-    }
-    return SERVER_ERROR;
+    return BY_NUMBER.getOrDefault(number, SERVER_ERROR);
   }
 }

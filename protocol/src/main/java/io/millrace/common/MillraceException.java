@@ -25,11 +25,13 @@ public class MillraceException extends RuntimeException {
     return code;
   }
 
-  public Outcome outcome() {
+  /** Returns whether the failed request may have taken effect. */
+public Outcome outcome() {
     return code.outcome();
   }
 
-  public boolean retriable() {
+  /** Returns whether the same request can succeed later. */
+public boolean retriable() {
     return code.retriable();
   }
 

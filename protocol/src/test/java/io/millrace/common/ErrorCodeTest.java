@@ -71,7 +71,6 @@ class ErrorCodeTest {
       1004 UNREACHABLE NOT_DONE retriable
       1005 DISCONNECTED UNKNOWN retriable
       1006 INTERRUPTED UNKNOWN
-      1007 INVALID_ARGUMENT NOT_DONE
       1008 UNREADABLE_BATCH NOT_DONE
       """
           .lines()

@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Backoff;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -87,7 +88,8 @@ public final class BrokerRegistrar implements AutoCloseable {
 
   private void attempt() {
     if (!closed) {
-      metadata.submit(command.apply(broker), ATTEMPT_MILLIS).thenAccept(this::handleResult);
+      FatalErrorHandler.watch(
+          metadata.submit(command.apply(broker), ATTEMPT_MILLIS).thenAccept(this::handleResult));
     }
   }
 

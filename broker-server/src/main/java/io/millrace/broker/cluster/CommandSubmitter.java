@@ -171,7 +171,8 @@ final class CommandSubmitter {
       }
       long remaining = Math.max(1, deadline - scheduler.nowMillis());
       if (group.isReady()) {
-        proposeLocally(command, remaining).thenAccept(this::completeOrRetry);
+        FatalErrorHandler.watch(
+            proposeLocally(command, remaining).thenAccept(this::completeOrRetry));
         return;
       }
       long leaderlessMillis = scheduler.nowMillis() - leaderSeenMillis;
@@ -180,7 +181,8 @@ final class CommandSubmitter {
       int peer = tryAnyPeer ? liveness.nextConnected() : 0;
       int leader = peer != 0 ? peer : group.leader();
       if (leader != 0 && leader != self && !liveness.isSuspected(leader)) {
-        forward(leader, command, remaining).thenAccept(this::completeOrRetry);
+        FatalErrorHandler.watch(
+            forward(leader, command, remaining).thenAccept(this::completeOrRetry));
       } else if (leaderlessMillis < leaderWaitMillis) {
         retry(ErrorCode.NO_METADATA_LEADER, noLeaderReason(leader));
       } else {

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayDeque;
@@ -67,9 +68,10 @@ public final class ProducerIds {
   }
 
   private void fetchBlock() {
-    metadata
-        .submit(MetadataCommands.allocateProducerIds(self, BLOCK), FETCH_TIMEOUT_MILLIS)
-        .thenAccept(this::fetched);
+    FatalErrorHandler.watch(
+        metadata
+            .submit(MetadataCommands.allocateProducerIds(self, BLOCK), FETCH_TIMEOUT_MILLIS)
+            .thenAccept(this::fetched));
   }
 
   private void fetched(MetadataResult result) {

@@ -20,8 +20,6 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Creates the threads of one broker.
@@ -32,8 +30,6 @@ import org.slf4j.LoggerFactory;
  * caller owns each executor and shuts it down.
  */
 public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler) {
-
-  private static final Logger LOG = LoggerFactory.getLogger(BrokerExecutors.class);
 
   private static final int IDLE_SECONDS = 10;
   private static final int WHEEL_SLOTS = 512;
@@ -77,7 +73,7 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
           protected void afterExecute(Runnable task, Throwable thrown) {
             Throwable failure = failureOf(task);
             if (failure != null) {
-              taskFailed(failure);
+              FatalErrorHandler.taskFailed(failure);
             }
           }
         };
@@ -97,7 +93,7 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
               try {
                 task.run(timeout);
               } catch (Error e) {
-                taskFailed(e);
+                FatalErrorHandler.taskFailed(e);
               }
             };
         return super.newTimeout(guarded, delay, unit);
@@ -146,14 +142,7 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
     try {
       task.run();
     } catch (RuntimeException | Error e) {
-      taskFailed(e);
-    }
-  }
-
-  static void taskFailed(Throwable failure) {
-    FatalErrorHandler.reportIfError(failure);
-    if (!(failure instanceof Error)) {
-      LOG.error("Unexpected exception in a background task", failure);
+      FatalErrorHandler.taskFailed(e);
     }
   }
 

@@ -63,7 +63,7 @@ public final class ControlLoop implements AutoCloseable {
     try {
       return task.run();
     } catch (RuntimeException e) {
-      BrokerExecutors.taskFailed(e);
+      FatalErrorHandler.taskFailed(e);
       return RETRY_DELAY_MILLIS;
     }
   }

@@ -1,5 +1,6 @@
 package io.millrace.broker.common;
 
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -69,6 +70,23 @@ public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler 
         return;
       }
       cause = cause.getCause();
+    }
+  }
+
+  /** Reports the failure of a future whose result is otherwise ignored. */
+  public static void watch(CompletableFuture<?> future) {
+    future.exceptionally(
+        failure -> {
+          taskFailed(failure);
+          return null;
+        });
+  }
+
+  /** Treats an {@code Error} as fatal, and logs an exception. */
+  static void taskFailed(Throwable failure) {
+    reportIfError(failure);
+    if (!(failure instanceof Error)) {
+      LOG.error("Unexpected exception in a background task", failure);
     }
   }
 

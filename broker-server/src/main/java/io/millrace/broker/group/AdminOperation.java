@@ -63,7 +63,7 @@ final class AdminOperation {
    *
    * @param proposed the request that the proposal was for, or null
    */
-  void onProposalResult(Request proposed, long minEpoch, ProposalResult end, List<Effect> out) {
+  void onProposalResult(Request proposed, long minEpoch, ProposalResult end, List<Effect> effects) {
     if (proposed == null || proposed != request || end.stale()) {
       return;
     }
@@ -71,7 +71,7 @@ final class AdminOperation {
     if (end.applied()) {
       long fence = Math.max(end.index(), minEpoch);
       heldFenceEpoch = fence;
-      out.add(
+      effects.add(
           new Effect.Respond(
               proposed.handle,
               proposed.removal
@@ -79,7 +79,7 @@ final class AdminOperation {
                   : GroupResponses.reset(fence, proposed.removed)));
     } else {
       ErrorInfo error = end.error();
-      out.add(
+      effects.add(
           new Effect.Respond(
               proposed.handle,
               GroupResponses.error(ErrorCode.of(error.getCode()), error.getText())));
@@ -91,9 +91,9 @@ final class AdminOperation {
    *
    * @param inFlight whether a proposal is in flight, which makes the outcome unknown
    */
-  void end(ErrorCode code, String text, boolean inFlight, List<Effect> out) {
+  void end(ErrorCode code, String text, boolean inFlight, List<Effect> effects) {
     if (request != null) {
-      out.add(
+      effects.add(
           new Effect.Respond(
               request.handle,
               inFlight

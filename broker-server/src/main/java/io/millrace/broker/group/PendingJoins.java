@@ -44,21 +44,21 @@ final class PendingJoins {
   }
 
   /** Adds a join, and fences an earlier one with the same instance id. */
-  void add(Heartbeat newest, RequestHandle handle, List<Effect> out) {
+  void add(Heartbeat newest, RequestHandle handle, List<Effect> effects) {
     waiting.put(newest.member(), new Waiting(newest, handle));
     for (Waiting other : List.copyOf(waiting.values())) {
       String instance = other.heartbeat.instance();
       if (!instance.isEmpty() && instance.equals(newest.instance()) && other.heartbeat != newest) {
         waiting.remove(other.heartbeat.member());
-        out.add(new Effect.Respond(other.handle, GroupResponses.memberFenced(group, instance)));
+        effects.add(new Effect.Respond(other.handle, GroupResponses.memberFenced(group, instance)));
       }
     }
   }
 
   /** Replaces a waiting member's heartbeat and responds to the older one. */
-  void replace(Heartbeat heartbeat, RequestHandle handle, List<Effect> out) {
+  void replace(Heartbeat heartbeat, RequestHandle handle, List<Effect> effects) {
     Waiting older = waiting.put(heartbeat.member(), new Waiting(heartbeat, handle));
-    out.add(
+    effects.add(
         new Effect.Respond(
             older.handle,
             GroupResponses.error(
@@ -70,10 +70,10 @@ final class PendingJoins {
     return waiting.remove(member);
   }
 
-  void respondToAll(Function<Waiting, Message> response, List<Effect> out) {
+  void respondToAll(Function<Waiting, Message> response, List<Effect> effects) {
     waiting
         .values()
-        .forEach(each -> out.add(new Effect.Respond(each.handle, response.apply(each))));
+        .forEach(each -> effects.add(new Effect.Respond(each.handle, response.apply(each))));
     waiting.clear();
   }
 }

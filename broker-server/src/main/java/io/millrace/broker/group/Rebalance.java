@@ -90,13 +90,13 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
   }
 
   private static long aboveFences(MemberEntry member, Map<GroupPartition, Long> rejected) {
-    long least = 0;
+    long min = 0;
     for (Map.Entry<GroupPartition, Long> each : rejected.entrySet()) {
       Long given = member.target().get(each.getKey());
       if (given != null && each.getValue() >= given) {
-        least = Math.max(least, each.getValue() + 1);
+        min = Math.max(min, each.getValue() + 1);
       }
     }
-    return least;
+    return min;
   }
 }

@@ -180,8 +180,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     for (Runnable action : actions) {
       try {
         action.run();
-      } catch (RuntimeException fault) {
-        counters.errors.record("Connection close action", fault);
+      } catch (RuntimeException e) {
+        counters.errors.record("Connection close action", e);
       }
     }
   }
@@ -306,10 +306,6 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   boolean isPaused() {
     return pauseReasons != 0;
-  }
-
-  long pendingBytes() {
-    return writer.pendingBytes();
   }
 
   /** Records a socket read for stall detection. */

@@ -40,8 +40,8 @@ final class NettyResponder implements Responder {
     ByteBuf frame;
     try {
       frame = Frames.encode(allocator(), kind, true, correlation, header, payload);
-    } catch (RuntimeException fault) {
-      sendServerError(fault);
+    } catch (RuntimeException e) {
+      sendServerError(e);
       return;
     }
     send(frame);
@@ -55,9 +55,9 @@ final class NettyResponder implements Responder {
       head =
           Frames.encodePrefix(
               allocator(), kind, true, correlation, header, OutboundResponse.bytesOf(slices));
-    } catch (RuntimeException fault) {
+    } catch (RuntimeException e) {
       release.run();
-      sendServerError(fault);
+      sendServerError(e);
       return;
     }
     connection.send(OutboundResponse.of(head, slices, release));

@@ -181,10 +181,6 @@ public final class NettyServer implements AutoCloseable {
     return connections.size();
   }
 
-  public NetworkCounters counters() {
-    return counters;
-  }
-
   public List<Gauge> gauges() {
     List<Gauge> gauges = new ArrayList<>();
     gauges.add(

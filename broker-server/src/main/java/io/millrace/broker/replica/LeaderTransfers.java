@@ -1,6 +1,7 @@
 package io.millrace.broker.replica;
 import io.millrace.broker.common.BrokerExecutors;
 
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
@@ -116,8 +117,7 @@ private CompletableFuture<LeaderMover.Result> transfer(
                   failure == null
                       ? "the Raft group rejected the transfer"
                       : "in-flight batches were not committed within " + DRAIN_MILLIS + " ms");
-            },
-            worker);
+            }, worker).whenComplete((result, failure) -> FatalErrorHandler.reportIfError(failure));
   }
 
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */

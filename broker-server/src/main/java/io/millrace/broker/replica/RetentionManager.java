@@ -1,12 +1,10 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.common.BrokerExecutors;
-import java.util.concurrent.ThreadPoolExecutor;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.config.RetentionTimes;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.RetentionPolicy;
@@ -17,8 +15,8 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -49,7 +47,8 @@ public final class RetentionManager implements AutoCloseable {
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
   private final MetadataService metadata;
-  private final RetentionTimes times;
+  private final int checkMillis;
+  private final int deleteDelayMillis;
   private final Supplier<DiskSpace.Level> diskLevel;
   private final ScheduledThreadPoolExecutor thread;
   private final StalledLeaderDetector stalledLeaders = new StalledLeaderDetector();
@@ -66,45 +65,53 @@ public final class RetentionManager implements AutoCloseable {
       LocalPartitions partitions,
       ReplicaManager replicas,
       MetadataService metadata,
-      RetentionTimes times,
+      BrokerConfig config,
       Supplier<DiskSpace.Level> diskLevel) {
     this.partitions = partitions;
     this.replicas = replicas;
     this.metadata = metadata;
-    this.times = times;
+    this.checkMillis = config.get(BrokerConfig.RETENTION_CHECK_INTERVAL_MILLIS);
+    this.deleteDelayMillis = config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS);
     this.diskLevel = diskLevel;
-    this.thread =
-        executors.newScheduler("retention", 1);
-thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    this.thread = executors.newScheduler("retention", 1);
+    thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
 
   public void start() {
     partitions.onChange(this::wake);
-    thread.scheduleWithFixedDelay(
-        this::checkAll, times.checkMillis(), times.checkMillis(), TimeUnit.MILLISECONDS);
+    thread.scheduleWithFixedDelay(this::checkAll, checkMillis, checkMillis, TimeUnit.MILLISECONDS);
   }
 
-private void checkAll() { replicas.views().forEach(view -> check(view.spec().name())); }
+  private void checkAll() {
+    replicas.views().forEach(view -> check(view.spec().name()));
+  }
 
-private void check(String group) {
-Replica replica = replicas.running(group);
-if (replica == null) { return; }
-try {
-if (group.equals(MetadataGroup.NAME)) { checkMetadata(replica); } else { checkPartition(group, replica); }
-failures.remove(group);
-} catch (IOException | RuntimeException e) {
-if (!e.toString().equals(failures.put(group, e.toString()))) { LOG.warn("{}: retention check failed and will be retried", replica.name(), e); }
-}
-}
+  private void check(String group) {
+    Replica replica = replicas.running(group);
+    if (replica == null) {
+      return;
+    }
+    try {
+      if (group.equals(MetadataGroup.NAME)) {
+        checkMetadata(replica);
+      } else {
+        checkPartition(group, replica);
+      }
+      failures.remove(group);
+    } catch (IOException | RuntimeException e) {
+      if (!e.toString().equals(failures.put(group, e.toString()))) {
+        LOG.warn("{}: retention check failed and will be retried", replica.name(), e);
+      }
+    }
+  }
 
   /** Trims the metadata log, whose entire state is also in its checkpoints. */
   private void checkMetadata(Replica replica) throws IOException {
-      boolean hasSpace = diskLevel.get() == DiskSpace.Level.NORMAL;
-      replica.retainNewest(
-          hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
-          new DeleteDelay(times.deleteDelayMillis(), hasSpace ? METADATA_BYTES / 4 : 0),
-          () -> wake(MetadataGroup.NAME));
-      
+    boolean hasSpace = diskLevel.get() == DiskSpace.Level.NORMAL;
+    replica.retainNewest(
+        hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
+        new DeleteDelay(deleteDelayMillis, hasSpace ? METADATA_BYTES / 4 : 0),
+        () -> wake(MetadataGroup.NAME));
   }
 
   /** Schedules an immediate check of one Raft group. */
@@ -113,42 +120,47 @@ if (!e.toString().equals(failures.put(group, e.toString()))) { LOG.warn("{}: ret
   }
 
   /** Schedules a check unless the group is already in {@code waiting}. */
-private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
-if (waiting.add(group)) { thread.schedule(() -> { waiting.remove(group); check(group); }, delayMillis, TimeUnit.MILLISECONDS); }
-}
-
-  private void checkPartition(String group, Replica replica) throws IOException {
-Partition partition = partitions.byGroup(group);
-TopicEntry topic = metadata.state().topic(replica.spec().identity().topicId());
-if (partition == null || topic == null) {
-        return;
-      }
-      if (stalledLeaders.shouldStepDown(
-          group, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
-        replica.stepDownAndRestart(
-            "a majority of the replicas has no disk space for the uncommitted records");
-        return;
-      }
-      if (!replica.verifyLogStart()) {
-        partition.replicateLocalLogStart();
-      }
-      TopicSettings settings = topic.settings();
-      replica.log().prefix().segmentLimits(settings.getSegmentBytes(), settings.getSegmentMillis());
-      partition.setMaxBytes(settings.getMaxPartitionBytes());
-      partition.applyRetention(
-          new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
-      long dueMillis =
-          replica.deleteBelow(
-              partition.logStartOffset(),
-              delayFor(settings, times.deleteDelayMillis(), diskLevel.get()),
-              () -> wake(group));
-      if (dueMillis < times.checkMillis()) {
-        scheduleCheck(due, group, dueMillis);
-      }
-      
+  private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
+    if (waiting.add(group)) {
+      thread.schedule(
+          () -> {
+            waiting.remove(group);
+            check(group);
+          },
+          delayMillis,
+          TimeUnit.MILLISECONDS);
+    }
   }
 
-
+  private void checkPartition(String group, Replica replica) throws IOException {
+    Partition partition = partitions.byGroup(group);
+    TopicEntry topic = metadata.state().topic(replica.spec().identity().topicId());
+    if (partition == null || topic == null) {
+      return;
+    }
+    if (stalledLeaders.shouldStepDown(
+        group, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
+      replica.stepDownAndRestart(
+          "a majority of the replicas has no disk space for the uncommitted records");
+      return;
+    }
+    if (!replica.verifyLogStart()) {
+      partition.replicateLocalLogStart();
+    }
+    TopicSettings settings = topic.settings();
+    replica.log().prefix().segmentLimits(settings.getSegmentBytes(), settings.getSegmentMillis());
+    partition.setMaxBytes(settings.getMaxPartitionBytes());
+    partition.applyRetention(
+        new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
+    long dueMillis =
+        replica.deleteBelow(
+            partition.logStartOffset(),
+            delayFor(settings, deleteDelayMillis, diskLevel.get()),
+            () -> wake(group));
+    if (dueMillis < checkMillis) {
+      scheduleCheck(due, group, dueMillis);
+    }
+  }
 
   static DeleteDelay delayFor(
       TopicSettings settings, long deleteDelayMillis, DiskSpace.Level level) {
@@ -167,7 +179,7 @@ if (partition == null || topic == null) {
   /** Stops the thread, waiting up to ten seconds for a running check. */
   @Override
   public void close() {
-    
+
     thread.shutdown();
     try {
       if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {

@@ -94,7 +94,8 @@ class DataPathTest {
   private SoloRaft raft;
   private Partition partition;
   private FetchCoordinator fetches;
-  private NettyServer server;
+  private final NetworkCounters networkCounters = new NetworkCounters();
+private NettyServer server;
   private RawClient client;
   private InetSocketAddress address;
 
@@ -142,7 +143,7 @@ class DataPathTest {
                 .add(ApiKind.FETCH, new FetchHandler(fetches, lookup))
                 .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers, limits))
                 .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer, limits)),
-            new NetworkCounters(),
+            networkCounters,
             TestExecutors.of(1),
             new NetworkFaults(),
             null);
@@ -441,7 +442,7 @@ class DataPathTest {
     raft.release();
     await().until(() -> partition.highWatermark() == 1);
     assertThat(produce(batch("next")).getBaseOffset()).isEqualTo(1);
-    assertThat(server.counters().errorCount()).isZero();
+    assertThat(networkCounters.errorCount()).isZero();
   }
 
   @Test
@@ -507,7 +508,7 @@ class DataPathTest {
       read.addAll(values(reply.payload()));
     }
     assertThat(read).isEqualTo(expected);
-    assertThat(server.counters().fileBytesOut()).isGreaterThan(3_900_000);
+    assertThat(networkCounters.fileBytesOut()).isGreaterThan(3_900_000);
   }
 
   @Test

@@ -124,4 +124,12 @@ class FatalErrorHandlerTest {
     handler.fatal("second");
     assertThat(reasons).containsExactly("first");
   }
+
+  @Test
+  void errorInIgnoredFutureIsFatal() throws InterruptedException {
+    CompletableFuture<Void> source = new CompletableFuture<>();
+    FatalErrorHandler.watch(source.thenRun(FatalErrorHandlerTest::exhaustMemory));
+    executors.newThread("test", () -> source.complete(null)).start();
+    assertStopped();
+  }
 }

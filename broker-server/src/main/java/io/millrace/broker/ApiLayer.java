@@ -1,0 +1,154 @@
+package io.millrace.broker;
+
+import io.millrace.broker.admin.ReplicaAdmin;
+import io.millrace.broker.admin.StatusReport;
+import io.millrace.broker.api.AdminApis;
+import io.millrace.broker.api.DeduplicatingErrorLog;
+import io.millrace.broker.api.DeleteRecordsHandler;
+import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.api.GroupApis;
+import io.millrace.broker.api.HandshakeApis;
+import io.millrace.broker.api.ListOffsetsHandler;
+import io.millrace.broker.api.MetadataApis;
+import io.millrace.broker.api.NetworkFaultsHandler;
+import io.millrace.broker.api.PeerApis;
+import io.millrace.broker.api.ProduceHandler;
+import io.millrace.broker.api.ReplicaApis;
+import io.millrace.broker.api.RequestLimits;
+import io.millrace.broker.api.Routes;
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.ProducerIds;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.net.NettyServer;
+import io.millrace.broker.net.NetworkConfig;
+import io.millrace.broker.net.NetworkCounters;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.protocol.frame.ApiKind;
+import java.util.function.BooleanSupplier;
+import org.slf4j.LoggerFactory;
+
+/** Wires the request handlers and the server that calls them. */
+final class ApiLayer {
+
+  private static final RequestLimits LIMITS = RequestLimits.DEFAULT;
+
+  final StatusReport status;
+  final NettyServer server;
+
+  private final Routes routes = new Routes();
+  private final BrokerContext context;
+  private final RaftLayer raft;
+  private final ClusterLayer cluster;
+  private final PartitionLayer partitions;
+  private final GroupRetention groupRetention;
+
+  ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions) {
+    this.context = context;
+    this.raft = raft;
+    this.cluster = cluster;
+    this.partitions = partitions;
+    groupRetention = new GroupRetention(cluster.metadata, partitions.local);
+    server =
+        new NettyServer(
+            NetworkConfig.from(context.config),
+            routes,
+            new NetworkCounters(),
+            context.executors,
+            raft.network.faults(),
+            context.credentials.tls());
+    status =
+        new StatusReport(
+            raft.metadataGroup,
+            raft.replicas,
+            raft.transport,
+            partitions.local,
+            partitions.environment,
+            partitions.fetches,
+            groupRetention,
+            context.diskSpace,
+            raft.peers::notUp,
+            partitions.raftGroups::progress,
+            server::gauges);
+    addDataRoutes();
+    addClusterRoutes();
+    addAdminRoutes();
+  }
+
+  private void addDataRoutes() {
+    PartitionLookup local = partitions.local;
+    routes.add(ApiKind.PRODUCE, new ProduceHandler(local, context.timer, LIMITS));
+    routes.add(ApiKind.FETCH, new FetchHandler(partitions.fetches, local));
+    routes.add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(local, context.readPool, LIMITS));
+    routes.add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(local, context.timer, LIMITS));
+  }
+
+  private void addClusterRoutes() {
+    int id = context.self.id();
+    MetadataService metadata = cluster.metadata;
+    BooleanSupplier caughtUp = cluster.registrar::isCaughtUp;
+    new HandshakeApis(
+            context.self,
+            context.config.get(BrokerConfig.MAX_FRAME_BYTES),
+            MetadataState.MAX_FEATURE_LEVEL,
+            Broker.VERSION,
+            context.credentials,
+            raft::authorizePeer,
+            new DeduplicatingErrorLog(LoggerFactory.getLogger(HandshakeApis.class)))
+        .register(routes);
+    new MetadataApis(metadata, caughtUp, new ProducerIds(id, metadata), context.diskSpace, LIMITS)
+        .register(routes);
+    new GroupApis(
+            id,
+            cluster.groups,
+            metadata,
+            caughtUp,
+            cluster.leaders,
+            partitions.local,
+            groupRetention,
+            context.timer,
+            context.readPool,
+            LIMITS)
+        .register(routes);
+    new PeerApis(
+            id,
+            raft.transport,
+            raft.network::pinged,
+            metadata,
+            cluster.leaders,
+            cluster::onAnnouncedMetadataIdx,
+            partitions.transfers::move)
+        .register(routes);
+  }
+
+  private void addAdminRoutes() {
+    NetworkFaults faults = raft.network.faults();
+    boolean faultsAllowed = context.config.get(BrokerConfig.FAULTS_ALLOWED);
+    routes.add(
+        ApiKind.NETWORK_FAULTS,
+        new NetworkFaultsHandler(context.self.id(), faultsAllowed, faults, raft.network::hasPeer));
+    ReplicaSource source = new ReplicaSource(context.disk, raft.replicas::source);
+    new ReplicaApis(source, raft.replicas::has, context.diskPool).register(routes);
+    var admin =
+        new ReplicaAdmin(
+            context.self,
+            raft.metadataGroup,
+            cluster.metadata,
+            raft.replicas,
+            partitions.raftGroups,
+            source);
+    new AdminApis(
+            context.self,
+            Broker.VERSION,
+            System.nanoTime(),
+            status,
+            faults,
+            admin,
+            context.readPool,
+            context.adminPool)
+        .register(routes);
+  }
+}

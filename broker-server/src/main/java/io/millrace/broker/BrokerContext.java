@@ -1,0 +1,84 @@
+package io.millrace.broker;
+
+import io.netty.util.HashedWheelTimer;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.ThreadScheduler;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.security.PeerCredentials;
+import io.netty.util.Timer;
+import java.io.IOException;
+import java.util.concurrent.ExecutorService;
+
+/** The configuration, storage and threads that all layers of a broker share. */
+final class BrokerContext {
+
+  private static final int MAX_TIMER_TICK_MILLIS = 200;
+
+  final BrokerConfig config;
+  final PeerCredentials credentials;
+  final Disk disk;
+  final DataDirectory directory;
+  final LocalBroker self;
+  final DiskSpace diskSpace;
+  final BrokerExecutors executors;
+
+  /** A coarse timer for request deadlines. */
+  final HashedWheelTimer timer;
+
+  /** A precise timer for short, non-blocking tasks. */
+  final ThreadScheduler scheduler;
+
+  /** Reads logs for clients. */
+  final ExecutorService readPool;
+
+  /** Runs bulk and background disk work, such as serving a resync. */
+  final ExecutorService diskPool;
+
+  /** Runs operator commands, which wait for other brokers. */
+  final ExecutorService adminPool;
+
+  BrokerContext(
+      BrokerConfig config,
+      PeerCredentials credentials,
+      Disk disk,
+      DataDirectory directory,
+      FatalErrorHandler fatalErrorHandler)
+      throws IOException {
+    this.config = config;
+    this.credentials = credentials;
+    this.disk = disk;
+    this.directory = directory;
+    self = directory.identity();
+    disk.createDirectory(directory.topics());
+    long lowBytes = config.get(BrokerConfig.DISK_LOW_BYTES);
+    DiskSpace.Limits limits =
+        lowBytes == 0
+            ? DiskSpace.Limits.forDiskOf(disk.totalBytes(directory.path()))
+            : DiskSpace.Limits.withLow(lowBytes);
+    diskSpace = new DiskSpace(disk, directory.path(), limits);
+    diskSpace.check();
+
+    executors = new BrokerExecutors(self.id(), fatalErrorHandler);
+    // Heartbeat responses can wait for one tick, which must be much shorter than a leader's lease.
+    int electionTimeoutMillis = config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS);
+    timer =
+        executors.newTimer("timer", Math.min(MAX_TIMER_TICK_MILLIS, electionTimeoutMillis / 10));
+    scheduler = new ThreadScheduler(executors, "cluster");
+    readPool = executors.newPool("readers", 4);
+    diskPool = executors.newPool("disk", 2);
+    adminPool = executors.newPool("admin", 8);
+  }
+
+  void stopThreads() {
+    readPool.shutdownNow();
+    diskPool.shutdownNow();
+    adminPool.shutdownNow();
+    scheduler.close();
+    timer.stop();
+  }
+}

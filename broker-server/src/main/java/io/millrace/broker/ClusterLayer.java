@@ -1,0 +1,73 @@
+package io.millrace.broker;
+
+import io.millrace.broker.cluster.BrokerRegistrar;
+import io.millrace.broker.cluster.ClusterMetadata;
+import io.millrace.broker.cluster.ClusterPeers;
+import io.millrace.broker.cluster.LeaderAnnouncer;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.controller.ClusterRpc;
+import io.millrace.broker.cluster.controller.LeaderBalancer;
+import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.group.GroupRuntime;
+import java.util.UUID;
+
+/** Wires the services on top of the metadata log: registration, leaders and consumer groups. */
+final class ClusterLayer {
+
+  final LeaderDirectory leaders;
+
+  final ClusterMetadata metadata;
+  final LeaderAnnouncer announcer;
+  final BrokerRegistrar registrar;
+  final LeaderBalancer balancer;
+  final GroupRuntime groups;
+
+  private final RaftLayer raft;
+
+  ClusterLayer(BrokerContext context, RaftLayer raft, LeaderMover localMover) {
+    this.raft = raft;
+    int id = context.self.id();
+    Scheduler scheduler = context.scheduler;
+    MetadataGroup group = raft.metadataGroup;
+    ClusterPeers peers = raft.peers;
+    leaders = new LeaderDirectory(id);
+    ClusterRpc rpc = new ClusterRpc(raft.network, localMover::move);
+    metadata =
+        new ClusterMetadata(context.self, group, leaders, peers, rpc, scheduler, UUID::randomUUID);
+    announcer =
+        new LeaderAnnouncer(
+            id,
+            leaders,
+            peers::all,
+            (to, led) ->
+                rpc.send(to, led.toBuilder().setMetadataIdx(peers.metadataIdxOf(to)).build()),
+            scheduler);
+    raft.network.addConnectListener(announcer::peerConnected);
+    var voters = context.directory.bootstrapVoters();
+    registrar =
+        new BrokerRegistrar(
+            metadata,
+            scheduler,
+            context.executors.fatalErrorHandler()::fatal,
+            entry -> MetadataCommands.registerBroker(entry, raft.isJoining(), voters),
+            raft.metadataReplica::registered);
+    balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
+    groups = new GroupRuntime(context.executors, group);
+  }
+
+  void start() {
+    announcer.start();
+    balancer.start();
+    groups.start();
+  }
+
+  /** A removed metadata replica receives no entries, so it learns of its removal from peers. */
+  void onAnnouncedMetadataIdx(int idx) {
+    if (raft.metadataReplica.isReplacedBy(idx)) {
+      registrar.registerAgain();
+    }
+  }
+}

@@ -1,0 +1,119 @@
+package io.millrace.broker;
+
+import io.millrace.broker.cluster.ClusterMetadata;
+import io.millrace.broker.cluster.Reconciler;
+import io.millrace.broker.cluster.controller.ClusterController;
+import io.millrace.broker.cluster.controller.MembershipDriver;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.ControlLoop;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.partition.FetchCoordinator;
+import io.millrace.broker.partition.PartitionCounters;
+import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.replica.LeaderTransfers;
+import io.millrace.broker.replica.LocalPartitions;
+import io.millrace.broker.replica.LocalRaftGroups;
+import io.millrace.broker.replica.ReplicaDirectories;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.RetentionManager;
+
+/** Wires the local partitions and the background tasks that keep them in line with the metadata. */
+final class PartitionLayer {
+
+  final PartitionEnvironment environment;
+  final LocalPartitions local;
+  final FetchCoordinator fetches;
+  final LeaderTransfers transfers;
+  final LocalRaftGroups raftGroups;
+  final Reconciler reconciler;
+
+  private final ControlLoop reconcilerLoop;
+  private final ClusterController controller;
+  private final RetentionManager retention;
+
+  PartitionLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster) {
+    BrokerConfig config = context.config;
+    BrokerExecutors executors = context.executors;
+    Scheduler scheduler = context.scheduler;
+    LocalBroker self = context.self;
+    ReplicaManager replicas = raft.replicas;
+    ClusterMetadata metadata = cluster.metadata;
+    environment =
+        new PartitionEnvironment(
+            raft.network.clock(),
+            scheduler,
+            context.diskSpace,
+            new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
+            PartitionEnvironment.defaultGroupBudget(),
+            new PartitionCounters(),
+            executors.fatalErrorHandler());
+    var directories =
+        new ReplicaDirectories(
+            context.disk, context.directory.topics(), self.clusterId(), self.incarnation());
+    local =
+        new LocalPartitions(
+            executors,
+            self.clusterId(),
+            directories,
+            replicas,
+            raft.hardState,
+            environment,
+            cluster.leaders,
+            metadata);
+
+    fetches =
+        new FetchCoordinator(
+            scheduler,
+            context.readPool,
+            new ByteBudget(config.get(BrokerConfig.FETCH_RESPONSE_BYTES)),
+            FetchCoordinator.DEFAULT_MAX_WAITING,
+            environment.counters());
+
+    transfers = new LeaderTransfers(executors, local, replicas, raft.peers::canLead);
+    raftGroups =
+        new LocalRaftGroups(
+            self.id(),
+            replicas,
+            local,
+            new PeerClient(raft.network),
+            transfers::move,
+            raft.peers::canLead);
+    var membership =
+        new MembershipDriver(
+            self.id(), metadata, raftGroups, cluster.registrar::isCaughtUp, scheduler::nowMillis);
+    controller =
+        new ClusterController(
+            executors,
+            raft.metadataGroup,
+            cluster.leaders,
+            metadata,
+            membership,
+            raft.peers::isReachable);
+    retention =
+        new RetentionManager(
+            executors, local, replicas, metadata, config, context.diskSpace::level);
+    reconciler =
+        new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
+    reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);
+    raft.metadataGroup.addListener(reconcilerLoop::wake);
+  }
+
+  void start() {
+    reconcilerLoop.start();
+    controller.start();
+    retention.start();
+    transfers.start();
+  }
+
+  /** Stops the tasks that would otherwise reopen or modify replicas during shutdown. */
+  void stopBackgroundTasks() {
+    controller.close();
+    reconciler.stop();
+    reconcilerLoop.close();
+    retention.close();
+  }
+}

@@ -1,0 +1,136 @@
+package io.millrace.broker;
+
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.ClusterPeers;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.peer.BrokerAddresses;
+import io.millrace.broker.peer.FailureDetector;
+import io.millrace.broker.peer.KnownPeers;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.raft.RaftContext;
+import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.raft.storage.HardStateLostException;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.transport.RaftTransport;
+import io.millrace.broker.replica.MetadataReplica;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.PeerHelloRequest;
+import io.netty.channel.EventLoopGroup;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.Collection;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** Wires replication: connections to peers, Raft hard state, replicas and the metadata log. */
+final class RaftLayer {
+
+  final HardStateStore hardState;
+  final KnownPeers knownPeers;
+  final EventLoopGroup peerLoops;
+  final PeerNetwork network;
+  final RaftTransport transport;
+  final ReplicaManager replicas;
+  final MetadataGroup metadataGroup = new MetadataGroup();
+  final MetadataReplica metadataReplica;
+  final ClusterPeers peers;
+
+  private final BrokerContext context;
+
+  RaftLayer(
+      BrokerContext context,
+      Supplier<InetSocketAddress> advertised,
+      Function<String, Collection<Integer>> replicaLocator)
+      throws IOException {
+    this.context = context;
+    BrokerConfig config = context.config;
+    DataDirectory directory = context.directory;
+    LocalBroker self = context.self;
+    knownPeers = KnownPeers.open(context.disk, directory);
+    try {
+      hardState = HardStateStore.open(context.disk, directory.raft(), context.executors);
+    } catch (HardStateLostException e) {
+      throw directory.reformatRequired(e.getMessage());
+    }
+    var configured = config.get(BrokerConfig.CLUSTER_BROKERS);
+    BrokerAddresses addresses = new BrokerAddresses(configured);
+    peerLoops =
+        context.executors.newEventLoops("peers", config.get(BrokerConfig.NETWORK_PEER_THREADS));
+    network =
+        new PeerNetwork(
+            new PeerNetwork.LocalIdentity(
+                self.clusterId(),
+                self.id(),
+                self.incarnation().toString(),
+                advertised,
+                this::isJoining,
+                knownPeers::registrationIndex),
+            addresses,
+            knownPeers,
+            context.credentials,
+            peerLoops,
+            context.timer,
+            new NetworkFaults(),
+            config.get(BrokerConfig.MAX_FRAME_BYTES));
+    transport = new RaftTransport(network, context.timer);
+    replicas =
+        new ReplicaManager(
+            new RaftContext(
+                context.executors,
+                context.disk,
+                hardState,
+                network,
+                transport,
+                RaftSettings.from(config),
+                context.diskSpace,
+                directory.unsyncedBytesMayBeLost()),
+            replicaLocator);
+    metadataReplica =
+        new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);
+    peers =
+        new ClusterPeers(
+            directory, configured.keySet(), addresses, knownPeers, network, metadataGroup);
+  }
+
+  void start() throws IOException {
+    metadataGroup.addListener(peers::metadataChanged);
+    peers.watch(
+        new FailureDetector.Listener() {
+          @Override
+          public void down(int brokerId, String reason) {
+            replicas.brokerDown(brokerId);
+          }
+
+          @Override
+          public void up(int brokerId) {
+            replicas.brokerUp(brokerId);
+          }
+        });
+    context.directory.bootstrapVoters().forEach(network::addPeer);
+    context.config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(network::addPeer);
+    metadataReplica.start();
+  }
+
+  boolean isJoining() {
+    return metadataReplica.isJoining();
+  }
+
+  /**
+   * Checks the incarnation of an authenticated peer. A broker with a replaced disk may connect in
+   * order to register, but its address is not trusted until that is committed.
+   */
+  void authorizePeer(PeerHelloRequest hello) {
+    knownPeers.learn(hello);
+    String error = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());
+    if (error == null) {
+      peers.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
+    } else if (!hello.getJoins()) {
+      throw new RequestRejectedException(ErrorCode.INCARNATION_MISMATCH, error);
+    }
+  }
+}
