@@ -398,7 +398,7 @@ class ConsumerTest extends ConsumerFixture {
             "auto.offset.reset",
             "latest",
             "ack.mode",
-            "at-peak-once",
+            "at-most-once",
             "session.timeout.ms",
             2_000,
             "max.poll.records",

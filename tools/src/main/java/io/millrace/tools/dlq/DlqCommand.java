@@ -1,6 +1,5 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.tools.cli.CommandContext;
 import picocli.CommandLine.Command;
 
 /** {@code millrace dlq}. */
@@ -17,9 +16,4 @@ import picocli.CommandLine.Command;
       DlqRedriveCommand.class,
       DlqPurgeCommand.class
     })
-public final class DlqCommand {
-
-  DlqCommand(CommandContext context) {
-    // Its subcommands ask for the root themselves.
-  }
-}
+public final class DlqCommand {}
