@@ -70,20 +70,20 @@ class ByteLimitIT {
     try {
       producer.send(ProducerRecord.of(TOPIC, null, value)).get(60, TimeUnit.SECONDS);
       return null;
-    } catch (ExecutionException refused) {
-      return (MillraceException) refused.getCause();
+    } catch (ExecutionException rejected) {
+      return (MillraceException) rejected.getCause();
     }
   }
 
-  private int produceUntilRefused(MillraceClient client) throws Exception {
+  private int produceUntilRejected(MillraceClient client) throws Exception {
     try (Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(1500)).build())) {
       for (int acknowledged = 0; ; acknowledged++) {
-        MillraceException refusal = send(producer);
-        if (refusal != null) {
-          assertThat(refusal.outcome()).isEqualTo(Outcome.NOT_DONE);
-          assertThat(refusal)
+        MillraceException rejection = send(producer);
+        if (rejection != null) {
+          assertThat(rejection.outcome()).isEqualTo(Outcome.NOT_DONE);
+          assertThat(rejection)
               .hasMessageContaining("exceed its limit of " + LIMIT_BYTES + "; delete records");
           return acknowledged;
         }
@@ -129,7 +129,7 @@ class ByteLimitIT {
     create(
         TopicSpec.builder(TOPIC).partitions(1).replicas(3).maxPartitionBytes(LIMIT_BYTES).build());
     try (MillraceClient client = connect()) {
-      int acknowledged = produceUntilRefused(client);
+      int acknowledged = produceUntilRejected(client);
       assertThat(acknowledged * (long) VALUE_BYTES)
           .as("nearly all of the limit is usable")
           .isGreaterThan(LIMIT_BYTES * 9L / 10);
@@ -154,7 +154,7 @@ class ByteLimitIT {
       cluster.await(
           "a successful write after the deletion", WAIT_MILLIS, () -> takesRecords(client));
 
-      produceUntilRefused(client);
+      produceUntilRejected(client);
       client
           .admin()
           .alterTopic(TOPIC, TopicChange.builder().maxPartitionBytes(2L * LIMIT_BYTES).build())

@@ -120,29 +120,29 @@ class RetentionIT {
     long total = 160L << 20;
     long bytesPerSecond = 12L << 20;
     long largest = 0;
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     long begin = System.nanoTime();
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (long sent = 0; sent < total; sent += value.length) {
-        receipts.add(
+        acks.add(
             producer.sendBlocking(
                 ProducerRecord.of(TOPIC, null, value), Duration.ofMillis(WAIT_MILLIS)));
         long due = begin + TimeUnit.SECONDS.toNanos(1) * sent / bytesPerSecond;
         cluster.await("the next record's time", WAIT_MILLIS, () -> System.nanoTime() >= due);
-        if (receipts.size() % 16 == 0) {
+        if (acks.size() % 16 == 0) {
           for (int id : cluster.ids()) {
             largest = Math.max(largest, bytesOnDisk(id));
           }
         }
       }
-      for (CompletableFuture<RecordMetadata> receipt : receipts) {
-        receipt.get(60, TimeUnit.SECONDS);
+      for (CompletableFuture<RecordMetadata> ack : acks) {
+        ack.get(60, TimeUnit.SECONDS);
       }
     }
     assertThat(largest).isBetween(cap * 4 / 5, cap + segment);
     long kept = latest() - earliest();
     assertThat(kept * value.length).isGreaterThanOrEqualTo(cap * 4 / 5).isLessThan(cap);
-    assertThat(latest()).isEqualTo(receipts.size());
+    assertThat(latest()).isEqualTo(acks.size());
     for (int id : cluster.ids()) {
       cluster.await(
           "files of broker " + id + " to be deleted",

@@ -248,9 +248,7 @@ public final class Partition implements ReplicaStateMachine {
     return position < readableEnd ? new ReadCheck.Ready(readableEnd) : new ReadCheck.Wait();
   }
 
-  /**
-   * A deposed leader's high watermark may be stale, so only a confirmed leader rejects for good.
-   */
+  /** A deposed leader's high watermark may be stale, so its error is retriable. */
   private PartitionError aboveHighWatermark(long offset, long end) {
     PartitionError unconfirmed = confirmLeader();
     String message = "offset %s is above the high watermark %s";

@@ -308,7 +308,7 @@ final class Sequencer {
    * fsync=always} that method returns only after the fsync. So an ack means that a majority has the
    * batch on disk. That majority need not include the leader.
    *
-   * <p>Followers run this method too. They update the producer table and have nobody to notify.
+   * <p>Followers run this method too. They only update the producer table.
    *
    * @param local the proposal, if this replica made it
    */

@@ -38,23 +38,23 @@ class CheckpointProperties {
 
   @Property(tries = 300)
   void stateFromImageAndTailEqualsStateFromTheWholeLog(
-      @ForAll("entries") List<Integer> script, @ForAll @IntRange(max = 99) int cutPercent) {
+      @ForAll("entries") List<Integer> script, @ForAll @IntRange(max = 99) int splitPercent) {
     List<ByteBuffer> log = log(script);
-    int cut = log.size() * cutPercent / 100;
+    int split = log.size() * splitPercent / 100;
     try (PartitionFixture fixture =
         new PartitionFixture(new SimulatedDisk(1), Path.of("/data"), 0)) {
       Partition whole = fixture.newPartition();
       ByteString image = null;
       for (int i = 0; i < log.size(); i++) {
-        if (i == cut) {
+        if (i == split) {
           image = whole.checkpoint();
         }
         apply(whole, i, log);
       }
       Partition restored = fixture.newPartition();
-      restored.restore(image, cut, 1);
+      restored.restore(image, split, 1);
       assertThat(restored.checkpoint()).as("checkpoint of the restored state").isEqualTo(image);
-      for (int i = cut; i < log.size(); i++) {
+      for (int i = split; i < log.size(); i++) {
         apply(restored, i, log);
       }
       assertThat(restored.checkpoint()).isEqualTo(whole.checkpoint());

@@ -21,7 +21,7 @@ import java.util.List;
  */
 final class FakeRaft implements RaftGroup {
 
-  final List<CorruptLogException> damages = new ArrayList<>();
+  final List<CorruptLogException> corruptions = new ArrayList<>();
 
   /** An entry of the log, committed or not. */
   record Entry(long index, long term, ByteBuffer batch) {}
@@ -115,8 +115,8 @@ final class FakeRaft implements RaftGroup {
   }
 
   @Override
-  public void reportCorruption(CorruptLogException damage) {
-    damages.add(damage);
+  public void reportCorruption(CorruptLogException corruption) {
+    corruptions.add(corruption);
   }
 
   @Override

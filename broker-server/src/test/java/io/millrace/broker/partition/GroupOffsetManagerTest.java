@@ -273,9 +273,9 @@ class GroupOffsetManagerTest {
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.quorumContact = true;
     assertThat(read().getCommitted()).isTrue();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "nobody", 0).getCommitted())
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0).getCommitted())
         .isFalse();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "nobody", 0).hasError()).isFalse();
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0).hasError()).isFalse();
     fixture.raft.stepDown(2, 0);
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
@@ -302,7 +302,7 @@ class GroupOffsetManagerTest {
     assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(45_000);
     assertThat(groups().retentionLeftMillis("billing", 50_000)).isZero();
     assertThat(groups().retentionLeftMillis("billing", 0)).isEqualTo(-1);
-    assertThat(groups().retentionLeftMillis("nobody", 50_000)).isEqualTo(-1);
+    assertThat(groups().retentionLeftMillis("unknown", 50_000)).isEqualTo(-1);
     assertThat(
             PartitionMessages.readOffsets(fixture.partition, "billing", 50_000)
                 .getRetentionLeftMillis())

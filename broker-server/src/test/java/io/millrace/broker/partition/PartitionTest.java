@@ -72,12 +72,12 @@ class PartitionTest {
   @Test
   void highWatermarkAdvancesBeforeAck() {
     fixture.raft.lead(1);
-    CompletableFuture<Long> endAtReceipt = new CompletableFuture<>();
+    CompletableFuture<Long> endAtAck = new CompletableFuture<>();
     fixture
         .produce(Batches.plain(4, 10))
-        .thenRun(() -> endAtReceipt.complete(fixture.partition.highWatermark()));
+        .thenRun(() -> endAtAck.complete(fixture.partition.highWatermark()));
     fixture.raft.commitAll();
-    assertThat(endAtReceipt).isCompletedWithValue(4L);
+    assertThat(endAtAck).isCompletedWithValue(4L);
   }
 
   @Test

@@ -113,7 +113,7 @@ final class ProducerModel {
   }
 
   /** Reads the response for one batch in flight, or times it out. */
-  void readAnswer(int which, boolean timesOut) {
+  void readResponse(int which, boolean timesOut) {
     List<Sent> flying = batches.stream().filter(b -> b.stage == Stage.IN_FLIGHT).toList();
     if (flying.isEmpty()) {
       return;
@@ -206,7 +206,7 @@ final class ProducerModel {
       }
       fixture.raft.commitAll();
       for (int i = 0; i < MAX_IN_FLIGHT; i++) {
-        readAnswer(0, true);
+        readResponse(0, true);
       }
     }
     assertThat(nothingUnresolved()).as("every batch ends").isTrue();

@@ -50,17 +50,17 @@ final class ReaderModel {
             .setMaxBytes(maxBytes)
             .setPrefetchRecords(prefetch)
             .setInFlightRecords(inFlight());
-    boolean mustAnswer = false;
+    boolean mustRespond = false;
     for (int i = 0; i < partitions; i++) {
       long here = position[i] - processed[i];
       FetchPartition.Builder wanted =
           fixture.get(i).from(position[i]).setInFlightRecords(here).setPrefetchRecords(cap);
       request.addPartitions(wanted.setProcessed(processed[i]));
       boolean ready = fixture.get(i).partition.readableEnd() > position[i];
-      mustAnswer |= ready && inFlight() < prefetch && (cap == 0 || here < cap);
+      mustRespond |= ready && inFlight() < prefetch && (cap == 0 || here < cap);
     }
     Fetch fetch = fixture.fetch(request);
-    assertThat(fetch.done()).as("data and credit imply a response").isEqualTo(mustAnswer);
+    assertThat(fetch.done()).as("data and credit imply a response").isEqualTo(mustRespond);
     if (!fetch.done()) {
       fixture.timer.advance(500);
     }

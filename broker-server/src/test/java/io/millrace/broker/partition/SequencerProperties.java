@@ -97,7 +97,7 @@ class SequencerProperties {
           } else if (step < 8300) {
             fixture.raft.commit(Math.min(value % 4 + 1, fixture.raft.inFlight()));
           } else {
-            producer.readAnswer(value, value % 7 == 0);
+            producer.readResponse(value, value % 7 == 0);
           }
         }
       }

@@ -102,8 +102,8 @@ class SequencerRaceTest {
     }
 
     @Override
-    public void reportCorruption(CorruptLogException damage) {
-      throw new AssertionError(damage);
+    public void reportCorruption(CorruptLogException corruption) {
+      throw new AssertionError(corruption);
     }
 
     @Override

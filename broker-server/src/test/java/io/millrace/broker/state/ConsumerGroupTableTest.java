@@ -101,8 +101,8 @@ class ConsumerGroupTableTest {
 
   @Test
   void claimWithoutStartPolicyRequiresCommittedOffset() {
-    GroupOutcome refused = claim(5, "a", StartPolicy.START_NONE);
-    assertThat(refused.error()).isEqualTo(ErrorCode.NO_OFFSET);
+    GroupOutcome rejected = claim(5, "a", StartPolicy.START_NONE);
+    assertThat(rejected.error()).isEqualTo(ErrorCode.NO_OFFSET);
     assertThat(now()).isNull();
   }
 
@@ -176,9 +176,9 @@ class ConsumerGroupTableTest {
   void adminCommitRequiresInactiveGroupOrFence() {
     assertThat(commit(at(0, 30)).accepted()).isTrue();
     claim(5, "a");
-    GroupOutcome refused = commit(at(0, 50));
-    assertThat(refused.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
-    assertThat(refused.text()).contains("member a", "claim 5");
+    GroupOutcome rejected = commit(at(0, 50));
+    assertThat(rejected.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
+    assertThat(rejected.text()).contains("member a", "claim 5");
     assertThat(commit(at(0, 20).setFenceEpoch(4)).error()).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(commit(at(0, 20).setFenceEpoch(5)).error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
     assertThat(commit(at(0, 20).setFenceEpoch(8).setRewind(true)).accepted()).isTrue();

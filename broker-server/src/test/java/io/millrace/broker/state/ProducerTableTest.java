@@ -60,7 +60,7 @@ class ProducerTableTest {
     assertThat(decision).isEqualTo(new Decision.Accept<String>());
   }
 
-  private static void assertRefused(Decision<String> decision, ErrorCode code) {
+  private static void assertRejected(Decision<String> decision, ErrorCode code) {
     assertThat(decision).isInstanceOf(Decision.Reject.class);
     assertThat(((Decision.Reject<String>) decision).code()).isEqualTo(code);
   }
@@ -73,7 +73,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
-      assertRefused(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(batch(30)));
     }
 
@@ -89,7 +89,7 @@ class ProducerTableTest {
     void batchBelowWindowHasUnknownOutcome() {
       store(0, 10, 20, 30, 40, 50);
       Decision<String> decision = send(batch(0));
-      assertRefused(decision, ErrorCode.SEQUENCE_BELOW_WINDOW);
+      assertRejected(decision, ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertThat(ErrorCode.SEQUENCE_BELOW_WINDOW.outcome()).isEqualTo(Outcome.UNKNOWN);
       assertAccepted(send(batch(60)));
     }
@@ -98,17 +98,17 @@ class ProducerTableTest {
     void batchBelowInFlightHasUnknownOutcome() {
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
-      assertRefused(send(batch(5)), ErrorCode.SEQUENCE_BELOW_WINDOW);
+      assertRejected(send(batch(5)), ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertAccepted(send(batch(20)));
     }
 
     @Test
     void overlappingBatchIsNotADuplicate() {
       store(0, 10);
-      assertRefused(
+      assertRejected(
           table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
-      assertRefused(
+      assertRejected(
           table.decide(new BatchId(PRODUCER, (short) 0, 10, 24), false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
     }
@@ -143,10 +143,10 @@ class ProducerTableTest {
     @Test
     void resumeSkipsOnlyForward() {
       store(0, 10);
-      assertRefused(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(batch(50), true));
       assertAccepted(send(batch(60)));
-      assertRefused(send(batch(20), true), ErrorCode.SEQUENCE_BELOW_WINDOW);
+      assertRejected(send(batch(20), true), ErrorCode.SEQUENCE_BELOW_WINDOW);
     }
   }
 
@@ -155,7 +155,7 @@ class ProducerTableTest {
 
     @Test
     void startsAtZeroOrResumes() {
-      assertRefused(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
+      assertRejected(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
       assertAccepted(send(batch(0)));
       table.clearPending();
       assertAccepted(send(batch(70), true));
@@ -167,8 +167,8 @@ class ProducerTableTest {
       BatchId first = batch(30);
       assertAccepted(table.decide(first, true, Long.MAX_VALUE));
       table.rejected(first); // throttled
-      assertRefused(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
-      assertRefused(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(first, true));
       assertAccepted(send(batch(40)));
     }
@@ -177,14 +177,14 @@ class ProducerTableTest {
     void blockingSurvivesWraparound() {
       BatchId first = batch(Integer.MAX_VALUE - BATCH + 1);
       table.rejected(first);
-      assertRefused(send(batch(0)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(0)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(first, true));
       assertAccepted(send(batch(0)));
     }
 
     @Test
     void acceptsSequenceZeroAfterRejectingLaterOne() {
-      assertRefused(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
+      assertRejected(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
       assertAccepted(send(batch(0)));
       assertAccepted(send(batch(10)));
     }
@@ -193,7 +193,7 @@ class ProducerTableTest {
     void isThrottledWhenTableIsFull() {
       ProducerTable<String> small = new ProducerTable<>(1);
       small.applied(new BatchId(1, (short) 0, 0, 0), 0, 1, 0);
-      assertRefused(
+      assertRejected(
           small.decide(new BatchId(2, (short) 0, 0, 0), false, Long.MAX_VALUE),
           ErrorCode.THROTTLED);
       assertAccepted(small.decide(new BatchId(1, (short) 0, 1, 1), false, Long.MAX_VALUE));
@@ -204,7 +204,7 @@ class ProducerTableTest {
     void limitsBlockedProducers() {
       for (long producer = 0; producer < 2L * PendingProducers.MAX_IDLE_PRODUCERS; producer++) {
         BatchId id = new BatchId(producer, (short) 0, 5, 5);
-        assertRefused(table.decide(id, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
+        assertRejected(table.decide(id, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
         table.rejected(id);
       }
       assertThat(table.pendingCount()).isEqualTo(PendingProducers.MAX_IDLE_PRODUCERS);
@@ -218,16 +218,16 @@ class ProducerTableTest {
     void anOlderEpochIsFenced() {
       store(0);
       assertAccepted(send(batch(0, 1)));
-      assertRefused(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
+      assertRejected(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
       apply(batch(0, 1), 0);
-      assertRefused(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
+      assertRejected(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
       assertAccepted(send(batch(10, 1)));
     }
 
     @Test
     void aNewEpochStartsAtZero() {
       store(0, 10);
-      assertRefused(send(batch(20, 1)), ErrorCode.UNKNOWN_PRODUCER);
+      assertRejected(send(batch(20, 1)), ErrorCode.UNKNOWN_PRODUCER);
       assertAccepted(send(batch(0, 1)));
     }
 
@@ -235,7 +235,7 @@ class ProducerTableTest {
     void fencedBatchDoesNotBlockProducer() {
       store(0);
       assertAccepted(send(batch(0, 1)));
-      assertRefused(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
+      assertRejected(send(batch(10, 0)), ErrorCode.PRODUCER_FENCED);
       assertAccepted(send(batch(10, 1)));
     }
   }
@@ -248,7 +248,7 @@ class ProducerTableTest {
       store(0);
       assertAccepted(send(batch(10)));
       table.failed(batch(10), handle(batch(10)), true);
-      assertRefused(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
     }
@@ -259,8 +259,8 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
       table.failed(batch(10), handle(batch(10)), true);
-      assertRefused(send(batch(10)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
-      assertRefused(send(batch(30)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(10)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(30)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       table.failed(batch(20), handle(batch(20)), true);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -272,7 +272,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       table.failed(batch(10), handle(batch(10)), false);
       assertThat(send(batch(10))).isEqualTo(new Decision.DuplicatePending<>(handle(batch(10))));
-      assertRefused(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertThat(table.applied(batch(10), 10, 1, 0)).isEqualTo(handle(batch(10)));
       assertThat(send(batch(10))).isEqualTo(new Decision.Duplicate<String>(10, 1));
       assertAccepted(send(batch(20)));
@@ -285,7 +285,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(20)));
       table.failed(batch(10), handle(batch(10)), true);
       apply(batch(20), 0); // Raft should never accept the later batch, but it must not block.
-      assertRefused(send(batch(10)), ErrorCode.SEQUENCE_BELOW_WINDOW);
+      assertRejected(send(batch(10)), ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertAccepted(send(batch(30)));
     }
 
@@ -294,7 +294,7 @@ class ProducerTableTest {
       store(0);
       assertAccepted(send(batch(10)));
       table.resumed();
-      assertRefused(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       apply(batch(10), 0);
       assertAccepted(send(batch(20)));
     }
@@ -351,7 +351,7 @@ class ProducerTableTest {
       table.applied(new BatchId(8, (short) 0, 0, 0), 10, 1, 1_500);
       send(batch(0));
       assertThat(table.expire(1_200)).isEqualTo(1);
-      assertRefused(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
+      assertRejected(send(batch(10)), ErrorCode.UNKNOWN_PRODUCER);
     }
   }
 

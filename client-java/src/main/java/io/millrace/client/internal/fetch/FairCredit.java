@@ -33,8 +33,9 @@ final class FairCredit {
 
   private final long share;
   private final long minimum;
-  private final long free;
-  private final long reserve;
+  private final long maxReserve;
+  private long free;
+  private long unusedMinimums;
 
   FairCredit(FetchState state, long now) {
     int limit = state.prefetch.records();
@@ -45,12 +46,12 @@ final class FairCredit {
     free = limit - state.unacknowledged();
 
     int partitions = Math.max(1, Math.max(cursors.size(), state.expectedPartitions));
-    minimum = limit / RESERVE_DIVISOR / Math.min(partitions, MAX_RESERVE_SLOTS);
-    long unused = partitions * minimum;
+    maxReserve = limit / RESERVE_DIVISOR;
+    minimum = maxReserve / Math.min(partitions, MAX_RESERVE_SLOTS);
+    unusedMinimums = partitions * minimum;
     for (Cursor cursor : cursors) {
-      unused -= Math.min(minimum, cursor.unacknowledged);
+      unusedMinimums -= Math.min(minimum, cursor.unacknowledged);
     }
-    reserve = Math.min(unused, limit / RESERVE_DIVISOR);
   }
 
   /** Satisfies the smallest demands first. Rounds up, so that no credit is left unused. */
@@ -73,15 +74,21 @@ final class FairCredit {
     return share;
   }
 
-  /**
-   * Returns how many more records the partition may deliver.
-   *
-   * @param delivered records delivered from other partitions since this snapshot was taken
-   */
-  int availableTo(Cursor cursor, int delivered) {
-    long total = free - delivered;
-    long ownReserve = Math.max(0, minimum - cursor.unacknowledged);
-    long allowed = Math.min(total, ownReserve + Math.max(0, total - reserve));
+  /** Returns how many more records the partition may deliver. */
+  int availableTo(Cursor cursor) {
+    long unreserved = Math.max(0, free - Math.min(unusedMinimums, maxReserve));
+    long allowed = Math.min(free, unusedMinimum(cursor) + unreserved);
     return (int) Math.max(0, Math.min(allowed, share - cursor.unacknowledged));
+  }
+
+  /** Charges delivered records to the partition. */
+  void charge(Cursor cursor, int records) {
+    unusedMinimums -= Math.min(records, unusedMinimum(cursor));
+    free -= records;
+    cursor.unacknowledged += records;
+  }
+
+  private long unusedMinimum(Cursor cursor) {
+    return Math.max(0, minimum - cursor.unacknowledged);
   }
 }

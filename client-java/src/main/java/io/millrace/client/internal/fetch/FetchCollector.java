@@ -1,10 +1,10 @@
 package io.millrace.client.internal.fetch;
 
-import io.millrace.common.MillraceException;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
@@ -46,7 +46,7 @@ final class FetchCollector {
     long now = Ticks.now();
     FairCredit credit = new FairCredit(state, now);
     return state.cursors.values().stream()
-        .anyMatch(cursor -> cursor.canDeliver(now) && credit.availableTo(cursor, 0) > 0);
+        .anyMatch(cursor -> cursor.canDeliver(now) && credit.availableTo(cursor) > 0);
   }
 
   /** Must be called with the lock held exactly once. Releases it while reading each batch. */
@@ -62,10 +62,10 @@ final class FetchCollector {
     state.reserved = Math.min(maxRecords, state.prefetch.records() - state.unacknowledged());
     try {
       for (Cursor cursor : ready) {
-        int limit = Math.min(maxRecords, out.size() + credit.availableTo(cursor, out.size()));
+        int limit = (int) Math.min(state.reserved, out.size() + credit.availableTo(cursor));
         state.collecting = cursor;
         while (out.size() < limit && cursor.canDeliver(now)) {
-          collectFirstBatch(cursor, limit, out);
+          collectFirstBatch(cursor, credit, limit, out);
         }
       }
     } finally {
@@ -75,7 +75,8 @@ final class FetchCollector {
     return out;
   }
 
-  private void collectFirstBatch(Cursor cursor, int limit, List<Fetcher.Delivery> out) {
+  private void collectFirstBatch(
+      Cursor cursor, FairCredit credit, int limit, List<Fetcher.Delivery> out) {
     Cursor.Batch batch = cursor.batches.getFirst();
     int generation = cursor.generation;
     int sizeBefore = out.size();
@@ -84,18 +85,18 @@ final class FetchCollector {
       pauseUntilNanos = readUnlocked(cursor.handle, batch, cursor.position, limit, out);
     } catch (InvalidBatchException e) {
       onUnreadable(cursor, batch, e);
-return;
-} catch (MillraceException e) {
-// The codec's library is unavailable, so fetching again cannot help.
-state.fail(cursor, e);
-return;
-}
+      return;
+    } catch (MillraceException e) {
+      // The codec's library is unavailable, so fetching again cannot help.
+      state.fail(cursor, e);
+      return;
+    }
     if (cursor.generation != generation) {
       // The partition was removed while the lock was released.
       state.orphaned += out.size() - sizeBefore;
       return;
     }
-    cursor.unacknowledged += out.size() - sizeBefore;
+    credit.charge(cursor, out.size() - sizeBefore);
     cursor.lastDeliveryTurn = state.nextTurn();
     cursor.pausedUntilNanos = Math.max(cursor.pausedUntilNanos, pauseUntilNanos);
     if (batch.records.isEmpty()) {

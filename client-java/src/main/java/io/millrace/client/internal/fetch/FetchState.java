@@ -36,7 +36,7 @@ final class FetchState {
   /** Unacknowledged records of partitions that have been removed. They still use credit. */
   long orphaned;
 
-  /** Credit set aside for the delivery in progress. */
+  /** Credit reserved for the delivery in progress. */
   long reserved;
 
   int expectedPartitions;

@@ -270,7 +270,7 @@ public final class Fetcher {
           });
     }
 
-    /** Stops fetching for good. Delivered records use credit until they are released. */
+    /** Stops fetching permanently. Delivered records use credit until they are released. */
     public void remove() {
       state.update(() -> state.remove(cursor));
       sender.scheduleSend(0);

@@ -8,7 +8,7 @@ import java.util.List;
  * Cursor#fetch} still points to this instance.
  *
  * @param cursors the partitions, in request order
- * @param reservedBytes buffer space set aside for the response
+ * @param reservedBytes buffer space reserved for the response
  */
 record InFlightFetch(
     int broker, List<Cursor> cursors, FetchRequest request, long reservedBytes, long sentNanos) {}

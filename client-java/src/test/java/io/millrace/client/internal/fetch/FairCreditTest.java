@@ -16,17 +16,17 @@ class FairCreditTest {
     Cursor a = fixture.cursor(0);
     Cursor b = fixture.cursor(1);
     a.mayHaveBacklog = true;
-    assertThat(fixture.credit().availableTo(a, 0)).isEqualTo(907);
+    assertThat(fixture.credit().availableTo(a)).isEqualTo(907);
 
     a.unacknowledged = 907;
     b.mayHaveBacklog = true;
     fixture.cursor(2).add(FetchFixture.batch(0, 100, 100));
     assertThat(fixture.credit().share()).isEqualTo(450);
-    assertThat(fixture.credit().availableTo(b, 0)).isEqualTo(31);
+    assertThat(fixture.credit().availableTo(b)).isEqualTo(31);
 
     a.unacknowledged -= 100;
-    assertThat(fixture.credit().availableTo(a, 0)).isZero();
-    assertThat(fixture.credit().availableTo(b, 0)).isEqualTo(131);
+    assertThat(fixture.credit().availableTo(a)).isZero();
+    assertThat(fixture.credit().availableTo(b)).isEqualTo(131);
   }
 
   @ParameterizedTest
@@ -34,7 +34,7 @@ class FairCreditTest {
   void loneBusyPartitionGetsMostButNotAllCredit(int partitions) {
     FetchFixture fixture = new FetchFixture(Prefetch.of(1000), partitions, 3);
     fixture.cursor(0).mayHaveBacklog = true;
-    assertThat(fixture.credit().availableTo(fixture.cursor(0), 0)).isBetween(875, 950);
+    assertThat(fixture.credit().availableTo(fixture.cursor(0))).isBetween(875, 950);
   }
 
   @Test
@@ -42,7 +42,7 @@ class FairCreditTest {
     FetchFixture fixture = new FetchFixture(Prefetch.of(1000), 12, 3);
     for (Cursor cursor : fixture.state.cursors.values()) {
       cursor.mayHaveBacklog = true;
-      cursor.unacknowledged = fixture.credit().availableTo(cursor, 0);
+      cursor.unacknowledged = fixture.credit().availableTo(cursor);
       assertThat(cursor.unacknowledged).isGreaterThanOrEqualTo(10);
     }
     assertThat(fixture.state.unacknowledged()).isEqualTo(1000);
@@ -51,9 +51,9 @@ class FairCreditTest {
   @Test
   void reservesCreditForPartitionsNotYetClaimed() {
     FetchFixture fixture = new FetchFixture(Prefetch.of(1000), 1, 1);
-    assertThat(fixture.credit().availableTo(fixture.cursor(0), 0)).isEqualTo(1000);
+    assertThat(fixture.credit().availableTo(fixture.cursor(0))).isEqualTo(1000);
     fixture.state.expectedPartitions = 4;
-    assertThat(fixture.credit().availableTo(fixture.cursor(0), 0)).isEqualTo(907);
+    assertThat(fixture.credit().availableTo(fixture.cursor(0))).isEqualTo(907);
   }
 
   @Test
