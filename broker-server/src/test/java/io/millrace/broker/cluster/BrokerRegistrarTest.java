@@ -82,7 +82,7 @@ class BrokerRegistrarTest {
   @Test
   void triesAgainAfterAnUnknownOutcome() {
     cluster.elect(1);
-    cluster.link = FakeCluster.Link.LOSES_ANSWERS;
+    cluster.link = FakeCluster.Link.LOSES_RESPONSES;
     BrokerRegistrar registrar = registrar(2);
     registrar.register(cluster.node(2).entry());
     cluster.scheduler.advance(100);

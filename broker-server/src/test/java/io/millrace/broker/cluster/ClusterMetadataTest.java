@@ -305,7 +305,7 @@ class ClusterMetadataTest {
   @Test
   void resolvesAnUnknownOutcomeFromLocalState() {
     FakeCluster cluster = FakeCluster.started(3);
-    cluster.link = FakeCluster.Link.LOSES_ANSWERS;
+    cluster.link = FakeCluster.Link.LOSES_RESPONSES;
     CompletableFuture<CreateTopicResponse> future =
         cluster.node(2).metadata.createTopic(create("orders", 1, 3));
     cluster.scheduler.advance(10);

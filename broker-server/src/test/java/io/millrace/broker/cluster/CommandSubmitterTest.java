@@ -92,7 +92,7 @@ class CommandSubmitterTest {
   @Test
   void doesNotResendAfterALostResponse() {
     FakeCluster cluster = FakeCluster.started(3);
-    cluster.link = FakeCluster.Link.LOSES_ANSWERS;
+    cluster.link = FakeCluster.Link.LOSES_RESPONSES;
     MetadataResult result = cluster.join(cluster.node(2).metadata.submit(IDS, 1000));
     assertError(result, ErrorCode.OUTCOME_UNKNOWN, Outcome.UNKNOWN);
     cluster.scheduler.advance(5000);

@@ -36,7 +36,7 @@ public final class FakeCluster {
     /** Requests certainly do not arrive. */
     DOWN,
     /** Requests are executed, and then the connection is lost. */
-    LOSES_ANSWERS,
+    LOSES_RESPONSES,
     /** Requests are executed without a response. */
     SILENT
   }
@@ -164,8 +164,8 @@ public final class FakeCluster {
     }
 
     @Override
-    public void reportCorruption(CorruptLogException damage) {
-      throw new AssertionError(damage);
+    public void reportCorruption(CorruptLogException corruption) {
+      throw new AssertionError(corruption);
     }
 
     @Override
@@ -224,14 +224,14 @@ public final class FakeCluster {
   }
 
   /** Fails the uncommitted proposals, optionally truncating them from the log. */
-  public void failProposals(boolean cut) {
+  public void failProposals(boolean truncate) {
     List<Entry> open = new ArrayList<>(log.subList(committed, log.size()));
     for (int i = 0; i < open.size(); i++) {
       Entry entry = open.get(i);
       log.set(committed + i, new Entry(entry.term(), entry.batch(), 0, null));
       entry.callback().failed(new ProposalFailure(false, "leader stepped down"));
     }
-    if (cut) {
+    if (truncate) {
       log.subList(committed, log.size()).clear();
     }
   }
@@ -246,7 +246,7 @@ public final class FakeCluster {
     CompletableFuture<MetadataResult> reply =
         node(leaderId).metadata.submitForwarded(command, timeoutMillis);
     return switch (link) {
-      case LOSES_ANSWERS ->
+      case LOSES_RESPONSES ->
           CompletableFuture.failedFuture(
               new MillraceException(ErrorCode.DISCONNECTED, "connection lost"));
       case SILENT -> new CompletableFuture<>();

@@ -72,7 +72,7 @@ class ProducerIdsTest {
   @Test
   void anUnknownBlockIsNeverUsed() {
     ProducerIds ids = newProducerIds(2);
-    cluster.link = FakeCluster.Link.LOSES_ANSWERS;
+    cluster.link = FakeCluster.Link.LOSES_RESPONSES;
     CompletableFuture<Long> lost = ids.next();
     cluster.scheduler.advance(100);
     assertThat(lost).isCompletedExceptionally();

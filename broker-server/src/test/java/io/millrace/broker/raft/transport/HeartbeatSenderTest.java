@@ -415,8 +415,8 @@ class HeartbeatSenderTest {
         HeartbeatBatch.encode(
             UnpooledByteBufAllocator.DEFAULT, List.of(new HeartbeatBatch.Item(1, heartbeat)));
     for (int length = 1; length < whole.readableBytes(); length++) {
-      ByteBuf cut = whole.copy(0, length);
-      assertRejected(cut);
+      ByteBuf truncated = whole.copy(0, length);
+      assertRejected(truncated);
     }
     ByteBuf otherType = whole.copy();
     otherType.setByte(1, 77);

@@ -73,9 +73,10 @@ class PeerRpcClientTest {
           });
     }
     for (int broker = 2; broker <= 9; broker++) {
-      CompletableFuture<Void> answered = new CompletableFuture<>();
-      send(broker, broker == 2 ? HEARTBEAT : ENTRIES, (response, error) -> answered.complete(null));
-      answered.join();
+      CompletableFuture<Void> completed = new CompletableFuture<>();
+      send(
+          broker, broker == 2 ? HEARTBEAT : ENTRIES, (response, error) -> completed.complete(null));
+      completed.join();
     }
     assertThat(order).isEmpty();
     read.complete(null);
