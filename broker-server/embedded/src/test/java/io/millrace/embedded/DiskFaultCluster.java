@@ -37,12 +37,7 @@ import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * Three brokers on simulated disks and a topic of one partition, whose disks a test hurts; knows
- * what was acknowledged.
- *
- * <p>Threads: the test's.
- */
+/** Three brokers on simulated disks with one partition. Tracks acknowledged records. Not thread-safe. */
 abstract class DiskFaultCluster {
 
   static final String TOPIC = "ledger";
@@ -104,8 +99,6 @@ abstract class DiskFaultCluster {
     }
   }
 
-  // ----------------------------------------------------------------------------------------
-  // helpers
 
   MillraceClient connect() {
     return MillraceClient.connect(
@@ -161,7 +154,7 @@ abstract class DiskFaultCluster {
   ReplicaStatus awaitRepaired(int broker) {
     return await(
         broker,
-        "refilled replica",
+        "resynced replica",
         r ->
             r.getHealth() == ReplicaHealth.HEALTH_OK && r.getRecovery().contains("repaired after"));
   }
@@ -169,7 +162,7 @@ abstract class DiskFaultCluster {
   void awaitAllOk() {
     for (int id : cluster.ids()) {
       await(
-          id, "sound replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
+          id, "healthy replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
     }
   }
 

@@ -39,29 +39,29 @@ class FailedFsyncIT {
   private final AtomicBoolean failed = new AtomicBoolean();
 
   @Test
-  void withAlwaysTheReplicaCutsBackAndCatchesUp() throws Exception {
+  void replicaTruncatesAndCatchesUpWithFsyncAlways() throws Exception {
     try (EmbeddedCluster cluster = failOneFsync(FsyncPolicy.ALWAYS)) {
       await(
           cluster,
-          "with everything",
+          "caught up",
           r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 40);
     }
   }
 
   @Test
-  void withIntervalTheReplicaIsRefilledBeforeItVotesAgain() throws Exception {
+  void replicaResyncsBeforeVotingWithFsyncInterval() throws Exception {
     try (EmbeddedCluster cluster = failOneFsync(FsyncPolicy.INTERVAL)) {
       ReplicaStatus replica =
           await(
               cluster,
-              "with everything",
+              "caught up",
               r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 40);
       assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
     }
   }
 
   @Test
-  void theLastOneOfAStopLeavesNoMarkOfACleanStop() throws Exception {
+  void failedFsyncDuringShutdownMakesItUnclean() throws Exception {
     try (EmbeddedCluster cluster = produceTwenty(FsyncPolicy.OS)) {
       armed.set(true);
       cluster.stop(VICTIM);

@@ -39,7 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Disks that are full, by records or by somebody else's file: a state, not an accident. */
+/** Checks that brokers keep running on a full disk and recover when space is freed. */
 @Timeout(240)
 class FullDiskIT {
 
@@ -53,10 +53,10 @@ class FullDiskIT {
   private final Map<Integer, SimulatedDisk> disks = new HashMap<>();
   private EmbeddedCluster cluster;
 
-  /** Acknowledged while waiting for a refusal. */
+  /** Records acknowledged while waiting for a rejection. */
   private int extra;
 
-  /** Sent while waiting for a refusal, and nobody knows whether they are stored. */
+  /** Records with an unknown outcome, sent while waiting for a rejection. */
   private int perhaps;
 
   @BeforeEach
@@ -75,13 +75,13 @@ class FullDiskIT {
   }
 
   @Test
-  void recordsStopBeforeTheDiskIsFullAndDeletingATopicMakesRoom() throws Exception {
+  void rejectsRecordsBeforeDiskFillsAndResumesAfterTopicDeletion() throws Exception {
     int acknowledged = produceUntilRefused(TOPIC);
     assertThat(acknowledged).isGreaterThan(100);
     for (SimulatedDisk disk : disks.values()) {
-      assertThat(disk.usableBytes(directory)).as("room that is left").isPositive();
+      assertThat(disk.usableBytes(directory)).as("free space").isPositive();
     }
-    // More topics would need more room; reading and deleting do not.
+    // Creating topics needs space, but reading and deleting do not.
     assertThatThrownBy(() -> create("another")).hasMessageContaining("DISK_FULL");
     assertThat(read(TOPIC)).isGreaterThanOrEqualTo(acknowledged);
     try (MillraceClient client = connect()) {
@@ -91,9 +91,9 @@ class FullDiskIT {
     assertThat(produce("after", 20)).isEqualTo(20);
   }
 
-  /** To the last byte, by somebody else: everything waits, nothing is lost, nobody restarts it. */
+  /** Another process fills the disk completely. */
   @Test
-  void afterAForeignFileIsGoneItGoesOnByItself() throws Exception {
+  void resumesAfterForeignFileIsDeleted() throws Exception {
     produce(TOPIC, 50);
     long reserve = reserveBytes(1);
     disks.values().forEach(FullDiskIT::fill);
@@ -113,7 +113,7 @@ class FullDiskIT {
     assertStored(100, stored);
     for (int id : cluster.ids()) {
       cluster.await(
-          "sound replica on broker " + id,
+          "healthy replica on broker " + id,
           WAIT_MILLIS,
           () ->
               replicas(id).stream()
@@ -125,12 +125,9 @@ class FullDiskIT {
     }
   }
 
-  /**
-   * No fsync failed, so what was written before, and acknowledged, is not to be cut off. One
-   * replica, so that no other one can make up for it.
-   */
+  /** No fsync failed, so earlier writes must not be truncated. A single replica exposes any loss. */
   @Test
-  void underOsAFailedWriteCostsNothingAcknowledged() throws Exception {
+  void failedWriteLosesNoAcknowledgedRecordWithFsyncOs() throws Exception {
     String topic = "loose";
     try (MillraceClient client = connect()) {
       client
@@ -142,7 +139,7 @@ class FullDiskIT {
     int acknowledged = produce(topic, 50);
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 3000)) {
-      // On their way before anybody has looked at the disk: a write itself fails.
+      // These records arrive before the next free-space check, so the write itself fails.
       List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
       for (int i = 0; i < 300; i++) {
         receipts.add(producer.send(record(topic)));
@@ -158,18 +155,15 @@ class FullDiskIT {
     assertThat(read(topic)).isGreaterThanOrEqualTo(acknowledged);
   }
 
-  /**
-   * One follower's disk is full: the others go on, nobody makes it lead, and it catches up when
-   * there is room.
-   */
+  /** The follower must not become leader, and catches up once it has space. */
   @Test
-  void aFullFollowerHoldsNobodyUp() throws Exception {
+  void fullFollowerDoesNotBlockPartition() throws Exception {
     produce(TOPIC, 20);
     int follower = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
     long reserve = reserveBytes(follower);
     fill(disks.get(follower));
     cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(follower) < reserve);
-    // What the reserve gave back is taken too.
+    // Also use up the released reserve.
     disks.get(follower).lose(FOREIGN);
     fill(disks.get(follower));
     assertThat(produce(TOPIC, 1000)).isEqualTo(1000);
@@ -187,12 +181,9 @@ class FullDiskIT {
     return leader.moveLeader(leader.metadata().state().topic(TOPIC).id(), 0, to).join();
   }
 
-  /**
-   * What a leader has in its log stands in front of all that it commits later. If the others took
-   * none of it, nobody could lead, and not even what makes room could be done.
-   */
+  /** A new leader must commit its existing records first. If followers rejected them, not even a deletion could commit. */
   @Test
-  void aLeaderIsElectedBehindRecordsThatAFullDiskLacks() throws Exception {
+  void electsLeaderWithRecordsThatFullFollowerLacks() throws Exception {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
     int lagging = leader == 3 ? 2 : 3;
@@ -200,7 +191,7 @@ class FullDiskIT {
     long reserve = reserveBytes(lagging);
     fill(disks.get(lagging));
     cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(lagging) < reserve);
-    // Its room is taken by others for a while, so it falls behind.
+    // Its disk is full for a while, so it falls behind.
     SimulatedDisk disk = disks.get(lagging);
     disk.put(SECOND, new byte[(int) disk.usableBytes(SECOND)]);
     assertThat(produce(TOPIC, 5)).isEqualTo(5);
@@ -215,9 +206,8 @@ class FullDiskIT {
     cluster.await("deletion", WAIT_MILLIS, () -> deleted(25));
   }
 
-  /** A leader whose own disk has room takes nothing that no majority would store. */
   @Test
-  void aLeaderRefusesRecordsWhileTheDisksOfTheOthersAreFull() throws Exception {
+  void leaderRejectsRecordsWhileFollowersAreFull() throws Exception {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.ids().stream().filter(id -> id != leader).forEach(id -> fill(disks.get(id)));
@@ -228,12 +218,9 @@ class FullDiskIT {
     assertStored(20, read(TOPIC));
   }
 
-  /**
-   * Disks fill between two records, before their leader hears of it: what it took then stands in
-   * front of all that would make room, and nobody else can store it.
-   */
+  /** The leader accepts records before it learns that the followers' disks are full. */
   @Test
-  void recordsWithoutRoomDoNotStandInTheWayOfDeletion() throws Exception {
+  void unreplicatedRecordsDoNotBlockDeletion() throws Exception {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
     int full = leader == 3 ? 2 : 3;
@@ -253,8 +240,6 @@ class FullDiskIT {
     assertThat(produce(TOPIC, 20)).isEqualTo(20);
   }
 
-  // ----------------------------------------------------------------------------------------
-  // helpers
 
   private static final Path FOREIGN = Path.of("/foreign");
   private static final Path SECOND = Path.of("/second");
@@ -349,7 +334,7 @@ class FullDiskIT {
     } catch (ExecutionException refused) {
       if (refused.getCause() instanceof MillraceException failure
           && failure.outcome() == Outcome.UNKNOWN) {
-        // In the log of a leader whose followers had no room: stored when they have.
+        // The record is in the leader's log and commits once followers have space.
         perhaps++;
       }
       return String.valueOf(refused.getMessage()).contains("nearly full");
@@ -364,7 +349,7 @@ class FullDiskIT {
         .isBetween((long) acknowledged + extra, (long) acknowledged + extra + perhaps);
   }
 
-  /** A write that failed before the disk was looked at ends its replica for some seconds. */
+  /** A failed write stops its replica for a few seconds. */
   private boolean deleted(long before) {
     try (MillraceClient client = connect()) {
       client.admin().deleteRecords(new TopicPartition(TOPIC, 0), before).get(30, TimeUnit.SECONDS);

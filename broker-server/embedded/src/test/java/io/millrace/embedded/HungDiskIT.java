@@ -19,11 +19,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/**
- * No fsync of a leader's log returns, while its heartbeats go on: neither one that an append waits
- * for nor, in another partition, that of a checkpoint, for which the state machine waits. Votes are
- * stored: brokers in one JVM share the threads that wait for that.
- */
+/** Hangs a leader's fsyncs while its heartbeats continue: an append's in one partition and a checkpoint's in another. Hard state writes still work, because brokers in one JVM share those threads. */
 @Timeout(180)
 class HungDiskIT extends DiskFaultCluster {
 
@@ -31,13 +27,13 @@ class HungDiskIT extends DiskFaultCluster {
 
   HungDiskIT() {
     super(11);
-    electionTimeoutMillis = 5000; // Nobody else leads because the machine is busy.
+    electionTimeoutMillis = 5000; // Avoid elections caused by a busy machine.
     retentionCheckMillis = 50;
     deleteDelayMillis = 60_000;
   }
 
   @Test
-  void anotherBrokerLeadsAndWhatIsUnwrittenCountsUntilTheDiskAnswers() throws Exception {
+  void movesLeadershipAndKeepsUnwrittenBytesInBudget() throws Exception {
     start(FsyncPolicy.ALWAYS);
     produce(20);
     int hung = leader();
@@ -63,7 +59,7 @@ class HungDiskIT extends DiskFaultCluster {
                   await(answers);
                 }
               });
-      // A segment leaves only behind a checkpoint.
+      // Deleting a segment requires a checkpoint.
       client.admin().deleteRecords(ORDERS, 1).get(30, TimeUnit.SECONDS);
       await(stateMachineWaits);
       CompletableFuture<RecordMetadata> inFlight = producer.send(order());

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Syncs by time of several logs. */
+/** Tests periodic fsync with several logs. */
 @Timeout(120)
 class IntervalSyncIT {
 
@@ -53,7 +53,7 @@ class IntervalSyncIT {
     }
   }
 
-  /** Each waits until the other has begun. */
+  /** Blocks each fsync until the other has started. */
   private static void await(CountDownLatch both) {
     try {
       if (!both.await(30, TimeUnit.SECONDS)) {

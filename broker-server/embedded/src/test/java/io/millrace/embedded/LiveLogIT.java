@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The log commands on the files of brokers that write them. */
+/** Runs the log commands against brokers under load. */
 @Timeout(180)
 class LiveLogIT {
   private static final String TOPIC = "busy";
@@ -53,7 +53,7 @@ class LiveLogIT {
   }
 
   @Test
-  void whatIsBeingWrittenIsNoDamage() throws Exception {
+  void concurrentWritesAreNotReportedAsCorruption() throws Exception {
     var terminal = new TestTerminal(directory.resolve("home"));
     var options = EmbeddedCluster.builder().brokers(3).directory(directory.resolve("brokers"));
     try (EmbeddedCluster cluster = options.start()) {
@@ -83,7 +83,7 @@ class LiveLogIT {
             long before = acked.get();
             int id = 1 + look % 3;
             if (look % 4 == 3) {
-              // Its leaders move, and it cuts what the new ones do not have when it is back.
+              // After the restart, the broker truncates entries that the new leaders lack.
               cluster.kill(id);
               isOk(terminal, cluster.dataDirectory(id));
               cluster.start(id);

@@ -29,10 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * A broker that finds a file of a newer format does not start and leaves every file as it was:
- * which promises that version keeps in its files nobody here knows.
- */
+/** A broker that finds a file of a newer format must fail to start without modifying anything. */
 @Timeout(120)
 class NewerFormatIT {
 
@@ -88,7 +85,7 @@ class NewerFormatIT {
   }
 
   @Test
-  void refusesAndChangesNothing() throws Exception {
+  void rejectsNewerFormatWithoutChanges() throws Exception {
     try (EmbeddedCluster cluster =
         EmbeddedCluster.builder().brokers(1).directory(directory).start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
@@ -128,7 +125,7 @@ class NewerFormatIT {
         .as(file.toString())
         .isInstanceOf(DataDirectoryException.class)
         .hasMessageContaining(file.toString())
-        .hasMessageMatching("(?s).*(format|version) 2.*Nothing was changed.*");
+        .hasMessageMatching("(?s).*format version 2.*Use a newer release.*");
     assertThat(files(cluster.dataDirectory(1))).as(file.toString()).isEqualTo(all);
     Files.write(file, before);
   }

@@ -28,12 +28,9 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * All machines of a cluster lose power at once, again and again: every page that was not fsynced is
- * kept, lost or torn, in any combination. With {@code fsync=always} nothing acknowledged may be
- * missing, and every partition must be led again.
+ * Repeatedly cuts the power of all brokers at once. With {@code fsync=always}, no acknowledged record may be lost and every partition must elect a leader.
  *
- * <p>{@code -Dmillrace.powerLossRounds=N} sets the number of losses, {@code
- * -Dmillrace.powerLossSeed=N} repeats a run's choices.
+ * <p>{@code -Dmillrace.powerLossRounds=N} sets the number of rounds, and {@code -Dmillrace.powerLossSeed=N} reproduces a run.
  */
 class PowerLossIT {
 
@@ -46,7 +43,7 @@ class PowerLossIT {
   private final Random random = new Random(SEED);
   private final Map<Integer, SimulatedDisk> disks = new HashMap<>();
 
-  /** What was acknowledged: value by partition and offset. */
+  /** Acknowledged values by partition and offset. */
   private final List<Map<Long, String>> acknowledged = new ArrayList<>();
 
   private int sent;
@@ -83,7 +80,7 @@ class PowerLossIT {
         try {
           runUntilPowerLoss(cluster);
           verify(cluster);
-          System.out.println("power loss " + round + " of " + ROUNDS + ": whole");
+          System.out.println("power loss " + round + " of " + ROUNDS + ": intact");
         } catch (Exception | AssertionError e) {
           throw new AssertionError("seed " + SEED + ", round " + round, e);
         }

@@ -30,7 +30,7 @@ class DiskSpaceTest {
     space.check();
   }
 
-  /** Leaves so much free, whatever else is there. */
+  /** Sets the disk's free space. */
   private void leave(long bytes) {
     if (disk.exists(FOREIGN)) {
       disk.lose(FOREIGN);
@@ -40,7 +40,7 @@ class DiskSpaceTest {
   }
 
   @Test
-  void takesTheReserveWhileThereIsRoom() throws IOException {
+  void allocatesReserve() throws IOException {
     assertThat(space.level()).isEqualTo(Level.NORMAL);
     assertThat(disk.content(RESERVE)).hasSize((int) (4 * MIB));
     long operations = disk.operations();
@@ -49,7 +49,7 @@ class DiskSpaceTest {
   }
 
   @Test
-  void tellsOfEachChangeOnceItIsTrue() {
+  void notifiesAfterEachLevelChange() {
     List<Level> told = new ArrayList<>();
     space.onChange(() -> told.add(space.level()));
     leave(41 * MIB);
@@ -61,7 +61,7 @@ class DiskSpaceTest {
   }
 
   @Test
-  void getsWorseAtTheLimitsAndBetterOnlyWellAboveThem() {
+  void appliesHysteresis() {
     leave(41 * MIB);
     assertThat(space.level()).isEqualTo(Level.NORMAL);
     leave(39 * MIB);
@@ -73,14 +73,14 @@ class DiskSpaceTest {
   }
 
   @Test
-  void givesTheReserveBackWhenItIsNeededAndTakesItAgain() {
+  void releasesAndReallocatesReserve() {
     leave(9 * MIB);
     assertThat(space.level()).isEqualTo(Level.CRITICAL);
-    assertThat(disk.content(RESERVE)).as("kept to start").hasSize((int) (2 * MIB));
+    assertThat(disk.content(RESERVE)).as("startup reserve").hasSize((int) (2 * MIB));
     assertThat(space.freeBytes()).isEqualTo(11 * MIB);
     space.check();
     assertThat(space.level())
-        .as("the reserve alone makes nothing better")
+        .as("level after releasing the reserve")
         .isEqualTo(Level.CRITICAL);
     leave(20 * MIB);
     assertThat(space.level()).isEqualTo(Level.LOW);
@@ -90,24 +90,24 @@ class DiskSpaceTest {
     assertThat(disk.content(RESERVE)).hasSize((int) (4 * MIB));
   }
 
-  /** Until then a leader could commit nothing that stands behind them in its log. */
+  /** The leader cannot commit later entries until followers accept these records. */
   @Test
-  void aFollowerTakesRecordsUntilAQuarterOfTheReserveIsLeft() {
+  void followerAcceptsRecordsUntilQuarterOfReserveIsLeft() {
     leave(12 * MIB);
     assertThat(space.level()).isEqualTo(Level.LOW);
     assertThat(space.admitsReplicated(Long.MAX_VALUE)).isTrue();
     leave(0);
     assertThat(space.level()).isEqualTo(Level.CRITICAL);
-    assertThat(space.freeBytes()).as("given back").isEqualTo(2 * MIB);
+    assertThat(space.freeBytes()).as("released").isEqualTo(2 * MIB);
     assertThat(space.admitsReplicated(MIB)).isTrue();
     assertThat(space.admitsReplicated(MIB + 1)).isFalse();
     leave(0);
     assertThat(space.admitsReplicated(1)).isFalse();
   }
 
-  /** Somebody else takes what the reserve gave back, and then the broker dies. */
+  /** Another process uses up the released space, and then the broker crashes. */
   @Test
-  void aStartHasRoomAlsoAfterTheReserveWasGivenBack() throws IOException {
+  void keepsPartOfReserveForStartup() throws IOException {
     leave(0);
     assertThat(space.level()).isEqualTo(Level.CRITICAL);
     leave(0);
@@ -115,9 +115,9 @@ class DiskSpaceTest {
     assertThat(disk.usableBytes(DIRECTORY)).isEqualTo(2 * MIB);
   }
 
-  /** On a small disk the reserve is as large as the room below which it is given back. */
+  /** On a small disk the reserve equals the critical threshold. */
   @Test
-  void aLargeReserveAloneMakesNothingBetterEither() throws IOException {
+  void releasingLargeReserveDoesNotImproveLevel() throws IOException {
     disk.lose(RESERVE);
     DiskSpace small = new DiskSpace(disk, DIRECTORY, Limits.withLow(40 * MIB));
     small.check();
@@ -133,9 +133,9 @@ class DiskSpaceTest {
   }
 
   @Test
-  void looksAgainBeforeItsShareIsUsedUp() {
+  void refreshesBeforeHeadroomIsUsedUp() {
     leave(48 * MIB);
-    // Somebody else fills the disk between two looks.
+    // Another process fills the disk between two checks.
     disk.lose(FOREIGN);
     disk.put(FOREIGN, new byte[(int) (disk.usableBytes(DIRECTORY) - 39 * MIB)]);
     assertThat(space.level()).isEqualTo(Level.NORMAL);
@@ -148,7 +148,7 @@ class DiskSpaceTest {
   }
 
   @Test
-  void aStartOnAFullDiskGivesTheReserveBack() throws IOException {
+  void startupReleasesReserveOnFullDisk() throws IOException {
     disk.put(FOREIGN, new byte[(int) (disk.usableBytes(DIRECTORY) - 10)]);
     DiskSpace.releaseReserveForStartup(disk, DIRECTORY);
     assertThat(disk.exists(RESERVE)).isFalse();
@@ -156,16 +156,16 @@ class DiskSpaceTest {
   }
 
   @Test
-  void aStartWithRoomKeepsIt() throws IOException {
+  void startupKeepsReserveOtherwise() throws IOException {
     DiskSpace.releaseReserveForStartup(disk, DIRECTORY);
     assertThat(disk.exists(RESERVE)).isTrue();
   }
 
   @Test
-  void limitsFollowTheDisk() {
+  void limitsScaleWithDiskSize() {
     assertThat(Limits.forDiskOf(300 * MIB))
         .isEqualTo(new Limits(30 * MIB, 30 * MIB / 4, 30 * MIB / 4));
     assertThat(Limits.forDiskOf(4000L << 30)).isEqualTo(new Limits(1L << 30, 1L << 28, 64 * MIB));
-    assertThatThrownBy(() -> new Limits(5, 10, 0)).hasMessageContaining("low must be at least");
+    assertThatThrownBy(() -> new Limits(5, 10, 0)).hasMessageContaining("Disk limits must satisfy");
   }
 }

@@ -9,38 +9,33 @@ import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
 import org.slf4j.LoggerFactory;
 
-/**
- * Ends a life at every single file operation of its work, by a kill and by a power cut, and looks
- * what the next life makes of the files. Starts are killed too, a few times in a row.
- *
- * <p>A point is told from another by seed, number and kind of death, so each can be repeated alone.
- */
+/** Crashes a scenario at every file operation, by process kill and by power loss, and checks that it recovers. Recovery itself is also crashed. Seed, operation number and crash type reproduce a failure. */
 public final class KillPoints {
 
   private static final int MOST_KILLED_STARTS = 3;
   private static final int LATEST_OPERATION_OF_A_START = 30;
 
-  /** What works on a simulated disk, over several processes. */
+  /** A workload on a simulated disk that spans several processes. */
   public interface Life {
 
     SimulatedDisk disk();
 
-    /** One process, from its start; throws when the disk dies. */
+    /** Runs the workload. Throws when the simulated process is killed. */
     void work() throws Exception;
 
-    /** The process is gone; lets go of its threads. */
+    /** Releases the threads of the killed process. */
     void died();
 
-    /** The next process starts. Nobody helps it. */
+    /** Starts the next process, without operator help. */
     void start() throws Exception;
 
-    /** After a start that was not killed: is all there, and does it go on? */
+    /** Checks the state after a completed recovery. */
     void check() throws Exception;
   }
 
   private KillPoints() {}
 
-  /** Tries every point of one life, and returns how many there are. */
+  /** Tries every kill point and returns their number. */
   public static long everywhere(String what, long seed, LongFunction<Life> lives) {
     return quietly(
         () -> {
@@ -53,7 +48,7 @@ public final class KillPoints {
         });
   }
 
-  /** Each death is an error that would be logged with its cause, thousands of times. */
+  /** Suppresses the thousands of errors that the crashes would log. */
   private static long quietly(LongSupplier points) {
     Logger logger = (Logger) LoggerFactory.getLogger("io.millrace.broker");
     Level before = logger.getLevel();
@@ -65,7 +60,7 @@ public final class KillPoints {
     }
   }
 
-  /** Tries some points of one life, chosen by the seed, and returns how many. */
+  /** Tries a random sample of kill points and returns its size. */
   public static long somewhere(String what, long seed, int count, LongFunction<Life> lives) {
     return quietly(
         () -> {
@@ -117,7 +112,7 @@ public final class KillPoints {
         disk.killAfter(1 + random.nextInt(LATEST_OPERATION_OF_A_START));
         try {
           life.start();
-          // It had fewer operations to do.
+          // Recovery finished before the kill point.
           disk.kill();
         } catch (Exception e) {
           assertThat(disk.isDead()).as("start failed alive: %s", e).isTrue();
@@ -133,7 +128,7 @@ public final class KillPoints {
               + ", seed "
               + seed
               + ", "
-              + (power ? "power cut" : "killed")
+              + (power ? "power loss" : "killed")
               + " at operation "
               + operation
               + ": "

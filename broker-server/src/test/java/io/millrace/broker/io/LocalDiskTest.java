@@ -65,11 +65,9 @@ class LocalDiskTest {
     assertThat(Files.readString(path)).isEqualTo("hello");
   }
 
-  /**
-   * As when a sector of the file cannot be sent: what can be read of it is, and the rest is lost.
-   */
+  /** Simulates sendfile hitting a bad sector. */
   @Test
-  void aTransferThatFailsOnceGoesOn() throws IOException {
+  void failedTransferFallsBackToRead() throws IOException {
     Path path = directory.resolve("a");
     try (DiskFile file = disk.open(path, true)) {
       file.write(bytes("hello world"), 0);
@@ -134,7 +132,7 @@ class LocalDiskTest {
   }
 
   @Test
-  void aFileBehindAnotherNameIsNotReopenedAsTheNewOneOfThatName() throws IOException {
+  void doesNotReopenReplacedFile() throws IOException {
     Path path = directory.resolve("a");
     DiskFile file = disk.open(path, true);
     file.write(bytes("old"), 0);

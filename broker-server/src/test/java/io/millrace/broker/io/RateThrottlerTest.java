@@ -22,16 +22,16 @@ class RateThrottlerTest {
       new RateThrottler(1_000_000, () -> now, nanos -> now += nanos);
 
   @Test
-  void manyReadsTakeTheTimeOfTheirBytes() throws IOException {
+  void limitsByteRate() throws IOException {
     for (int i = 0; i < 100; i++) {
       throttler.beforeRead(50_000);
     }
-    // The first read waits for nothing, so it is that of 99.
+    // The first read does not wait, which leaves 99.
     assertThat(now - 1_000).isEqualTo(99L * 50_000_000);
   }
 
   @Test
-  void idleTimeIsNotMadeUpFor() throws IOException {
+  void idleTimeAllowsNoBurst() throws IOException {
     throttler.beforeRead(1);
     now += 60_000_000_000L;
     long start = now;
@@ -42,16 +42,15 @@ class RateThrottlerTest {
   }
 
   @Test
-  void nobodyWaitsForWhatIsOver() throws IOException {
+  void cancellationEndsWait() throws IOException {
     long start = now;
     throttler.await(1_000_000_000L, () -> false);
     throttler.await(1, () -> now - start >= 2_000_000_000L);
     assertThat(now - start).isBetween(2_000_000_000L, 2_100_000_000L);
   }
 
-  /** Two that want the same bytes per second get half of them each. */
   @Test
-  void allUsersTogetherKeepToTheRate() throws Exception {
+  void callersShareRate() throws Exception {
     long perSecond = 10_000_000;
     RateThrottler shared = RateThrottler.ofSystem(perSecond);
     ExecutorService threads = Executors.newFixedThreadPool(2);
@@ -71,7 +70,7 @@ class RateThrottlerTest {
       user.get(10, TimeUnit.SECONDS);
     }
     threads.shutdown();
-    // The first one waits for nothing.
+    // The first caller does not wait.
     assertThat(System.nanoTime() - start)
         .isGreaterThanOrEqualTo(19 * 100_000L * 1_000_000_000L / perSecond);
   }

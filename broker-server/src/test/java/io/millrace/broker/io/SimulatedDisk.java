@@ -21,19 +21,11 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * A disk in memory that forgets what was not synced.
+ * An in-memory disk that loses unsynced data. Thread-safe, and deterministic for a seed.
  *
- * <p>Every file has a written and a synced state, page by page; every directory has names that were
- * synced and operations that were not. A power loss keeps, of each page written since the last
- * fsync, the old bytes, the new ones, or new ones up to some sector; a size between the old and the
- * new; and any subset of the unsynced operations on names. A directory keeps its new name, or its
- * being gone, only if the directory above was synced. A kill keeps everything written, and perhaps
- * a part of the write it fell into.
+ * <p>After power loss, each unsynced page is old, new or torn at a sector boundary. A file's size lies between its synced and current size, and any subset of unsynced directory operations survives. A process kill keeps all completed writes and possibly part of the current one.
  *
- * <p>Operations that change something are counted from 1; one of them can be made to fail, or be
- * the moment at which the process dies. All choices follow from the seed.
- *
- * <p>Threads: any.
+ * <p>Modifying operations are numbered from 1, and any of them can be made to fail or kill the process.
  */
 public final class SimulatedDisk implements Disk {
 
@@ -61,10 +53,10 @@ public final class SimulatedDisk implements Disk {
     /** Synced content of the pages that were changed since. */
     final Map<Integer, byte[]> oldPages = new TreeMap<>();
 
-    /** Pages that a failed fsync left behind as clean: no later one writes them. */
+    /** Pages that a failed fsync marked clean without writing them. */
     final Set<Integer> forgotten = new HashSet<>();
 
-    /** Pages that the device cannot read any more; writing one makes it good. */
+    /** Unreadable pages. Overwriting one repairs it. */
     final Set<Integer> unreadable = new HashSet<>();
 
     Node copy() {
@@ -125,11 +117,7 @@ public final class SimulatedDisk implements Disk {
     }
   }
 
-  /**
-   * A directory that was renamed, or deleted.
-   *
-   * @param to null = deleted
-   */
+  /** A directory rename, or a deletion if {@code to} is null. */
   private record DirectoryChange(Path from, Path to) {}
 
   private final Random random;
@@ -157,10 +145,7 @@ public final class SimulatedDisk implements Disk {
     this.random = new Random(seed);
   }
 
-  /**
-   * Another disk with the same files, written and synced as far as here. Its choices follow from a
-   * seed of its own, and nothing of what a test has set.
-   */
+  /** Copies the written and synced state into a disk with a new seed and no injected faults. */
   public synchronized SimulatedDisk copy(long seed) {
     SimulatedDisk copy = new SimulatedDisk(seed);
     Map<Node, Node> nodes = new IdentityHashMap<>();
@@ -180,9 +165,8 @@ public final class SimulatedDisk implements Disk {
     return node == null ? null : nodes.computeIfAbsent(node, Node::copy);
   }
 
-  // ------------------------------------------------------------------------------ what a test does
 
-  /** Operations that changed something, so far. */
+  /** Returns the number of modifying operations so far. */
   public synchronized long operations() {
     return operations;
   }
@@ -202,12 +186,12 @@ public final class SimulatedDisk implements Disk {
     return syncs;
   }
 
-  /** The process dies in the n-th changing operation from now, 1 = the next. */
+  /** Kills the process during the n-th modifying operation from now. */
   public synchronized void killAfter(long more) {
     killAt = operations + more;
   }
 
-  /** The n-th fsync of a file from now fails, and what it covered stays undurable. */
+  /** Fails the n-th file fsync from now, leaving its pages unwritten. */
   public synchronized void failSync(long more) {
     failSyncAt = syncs + more;
   }
@@ -217,12 +201,12 @@ public final class SimulatedDisk implements Disk {
     failWriteAt = writes + more;
   }
 
-  /** The next write to a file of these fails, and nothing of it is stored. */
+  /** Fails the next write to a matching file without storing anything. */
   public synchronized void failNextWriteTo(Predicate<Path> files) {
     failNextWriteTo = files;
   }
 
-  /** Bytes that all files together can have. */
+  /** Sets the capacity in bytes. */
   public synchronized void capacity(long bytes) {
     capacity = bytes;
   }
@@ -231,7 +215,7 @@ public final class SimulatedDisk implements Disk {
     return names.values().stream().mapToLong(node -> node.size).sum();
   }
 
-  /** Runs before every fsync of a file, without any lock: to wait, to count. */
+  /** Sets a hook that runs before every file fsync, outside the lock. */
   public void beforeSync(Consumer<Path> action) {
     beforeSync = action;
   }
@@ -245,7 +229,7 @@ public final class SimulatedDisk implements Disk {
     dead = true;
   }
 
-  /** A new process: the old one's files are of no use to it, everything written is there. */
+  /** Starts a new process. Open files become invalid, and the page cache survives. */
   public synchronized void restart() {
     dead = false;
     killAt = -1;
@@ -257,7 +241,7 @@ public final class SimulatedDisk implements Disk {
 
   /** The machine loses power and starts again. */
   public synchronized void powerLoss() {
-    // In reverse: a directory inside another has changed before that one did.
+    // Go in reverse, because a nested directory changed before its parent.
     for (int i = unsyncedDirectories.size() - 1; i >= 0; i--) {
       settle(unsyncedDirectories.get(i), random.nextBoolean());
     }
@@ -271,7 +255,7 @@ public final class SimulatedDisk implements Disk {
     restart();
   }
 
-  /** Rot: changes a bit for good. */
+  /** Durably flips one bit. */
   public synchronized void flip(Path path, long position, int bit) {
     Node node = node(path);
     if (position >= node.size) {
@@ -284,12 +268,12 @@ public final class SimulatedDisk implements Disk {
     }
   }
 
-  /** A bad sector: the page around a position can be read no more. */
+  /** Makes the page that contains a position unreadable. */
   public synchronized void loseSector(Path path, long position) {
     node(path).unreadable.add((int) position / PAGE);
   }
 
-  /** Puts a durable file there. */
+  /** Durably creates or replaces a file. */
   public synchronized void put(Path path, byte[] content) {
     Node node = new Node();
     node.data = content.clone();
@@ -299,7 +283,7 @@ public final class SimulatedDisk implements Disk {
     durableNames.put(path, node);
   }
 
-  /** Takes a file away for good. */
+  /** Durably removes a file. */
   public synchronized void lose(Path path) {
     names.remove(path);
     durableNames.remove(path);
@@ -310,7 +294,7 @@ public final class SimulatedDisk implements Disk {
     return Arrays.copyOf(node.data, node.size);
   }
 
-  /** Everything there is: to compare before and after. */
+  /** Returns a snapshot of all files. */
   public synchronized Map<Path, ByteBuffer> allContent() {
     Map<Path, ByteBuffer> all = new TreeMap<>();
     names.forEach(
@@ -318,8 +302,6 @@ public final class SimulatedDisk implements Disk {
     return all;
   }
 
-  // --------------------------------------------------------------------------------- the inner
-  // side
 
   private Node node(Path path) {
     Node node = names.get(path);
@@ -378,7 +360,7 @@ public final class SimulatedDisk implements Disk {
     }
   }
 
-  /** Counts an operation; dies if it is the one. */
+  /** Counts an operation and kills the process at the kill point. */
   private void operation() throws IOException {
     checkAlive(generation);
     if (++operations == killAt) {
@@ -418,7 +400,6 @@ public final class SimulatedDisk implements Disk {
     }
   }
 
-  // ------------------------------------------------------------------------------------------ Disk
 
   @Override
   public synchronized DiskFile open(Path path, boolean create) throws IOException {
@@ -530,10 +511,10 @@ public final class SimulatedDisk implements Disk {
   private void settle(DirectoryChange change, boolean chosen) {
     Path from = change.from();
     Path to = change.to();
-    // What is inside a directory that is gone for good is gone, too.
+    // Deleting a directory durably also deletes its content.
     boolean durable = chosen || to == null && !directories.contains(from.getParent());
     if (to == null && durable) {
-      // It was empty on the device as well: the journal of a file system keeps the order.
+      // The file system's journal keeps the order, so the directory was durably empty.
       for (NameOperation each : unsyncedNames) {
         if (from.equals(each.path.getParent())) {
           each.applyTo(durableNames);
@@ -553,7 +534,7 @@ public final class SimulatedDisk implements Disk {
   @Override
   public synchronized void syncDirectory(Path directory) throws IOException {
     operation();
-    // A rename is one step of the file system's journal: durable with the name that went.
+    // A rename is one journal entry, so both names become durable together.
     settleNames(each -> directory.equals(each.path.getParent()));
     for (DirectoryChange each : List.copyOf(unsyncedDirectories)) {
       if (directory.equals(each.from().getParent())) {
@@ -563,7 +544,7 @@ public final class SimulatedDisk implements Disk {
     }
   }
 
-  /** Makes some operations durable, and before each the earlier ones on the same names. */
+  /** Makes operations durable, together with earlier ones on the same names. */
   private void settleNames(Predicate<NameOperation> chosen) {
     Set<NameOperation> durable = new LinkedHashSet<>();
     for (int i = unsyncedNames.size() - 1; i >= 0; i--) {

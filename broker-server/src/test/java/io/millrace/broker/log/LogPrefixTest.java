@@ -14,7 +14,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** How segments leave a log, and when they begin. */
+/** Tests segment rolling and deletion. */
 @Timeout(30)
 class LogPrefixTest {
 
@@ -66,7 +66,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void wholeClosedSegmentsLeaveAndTheFilesFollow() throws IOException {
+  void dropsClosedSegmentsAndDeletesFilesLater() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 10);
       long second = log.prefix().segments().get(1).baseOffset() + 1;
@@ -108,7 +108,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void theOldestGoEarlierWhenTooMuchWaits() throws IOException {
+  void deletesEarlyWhenBacklogIsTooLarge() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 13);
       long first = log.prefix().firstIndexAbove(9, 13);
@@ -123,7 +123,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void aLentSliceStaysGoodAndHoldsUpNoDeletion() throws IOException {
+  void unreleasedSliceSurvivesDeletion() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 7);
       FetchSlice slice = log.slice(0, 3, 1 << 20);
@@ -141,7 +141,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void theActiveSegmentIsClosedOnlyWhenAllItsRecordsMayGo() throws IOException {
+  void rollsActiveSegmentOnlyWhenAllRecordsAreDeletable() throws IOException {
     try (PartitionLog log = open(0)) {
       assertThat(log.prefix().closeActiveBelow(0)).as("holds nothing").isFalse();
       append(log, TestBatches.control(10, 1));
@@ -172,7 +172,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void anEmptiedLogStillRefusesATermThatGoesBack() throws IOException {
+  void emptiedLogRejectsLowerTerm() throws IOException {
     try (PartitionLog log = open(0)) {
       term = 5;
       records(log, 1);
@@ -191,7 +191,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void onlyTheBeginOfASegmentCanBeTheBeginOfTheLog() throws IOException {
+  void dropsOnlyAtSegmentBoundary() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 7);
       assertThatThrownBy(() -> log.prefix().drop(2)).isInstanceOf(IllegalArgumentException.class);
@@ -202,7 +202,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void aSegmentIsClosedInFrontOfTheTimeThatMakesItTooOld() throws IOException {
+  void rollsBeforeTimeEntryThatExceedsSegmentAge() throws IOException {
     try (PartitionLog log = open(5000)) {
       append(log, TestBatches.time(100_000));
       records(log, 1);
@@ -211,7 +211,7 @@ class LogPrefixTest {
       assertThat(rolls).isZero();
       append(log, TestBatches.time(105_000));
       assertThat(rolls).isEqualTo(1);
-      // Nobody wrote for long: without a record nothing is closed, with one it is.
+      // After an idle period, only a segment with records rolls.
       append(log, TestBatches.time(900_000));
       assertThat(rolls).isEqualTo(1);
       records(log, 1);
@@ -229,7 +229,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void replicasOfTheSameEntriesCloseTheSameSegments() throws IOException {
+  void replicasRollAtSameEntries() throws IOException {
     List<BatchEntry> entries = new ArrayList<>();
     for (int i = 1; i <= 60; i++) {
       entries.add(
@@ -261,7 +261,7 @@ class LogPrefixTest {
   }
 
   @Test
-  void aFileThatIsGoneAlreadyIsNoObstacle() throws IOException {
+  void toleratesAlreadyDeletedFile() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 7);
       log.prefix().drop(log.prefix().firstIndexAbove(6, 7));

@@ -12,10 +12,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.UUID;
 
-/**
- * Drives a log on a {@link SimulatedDisk} through operations and crashes and knows, after each,
- * what the log must and may hold.
- */
+/** Runs operations and crashes against a log on a {@link SimulatedDisk} and checks it against a model. */
 public final class LogScript implements LogListener {
 
   public static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 2);
@@ -27,19 +24,19 @@ public final class LogScript implements LogListener {
   public PartitionLog log;
   RecoveryReport lastReport;
 
-  /** What the log holds if everything that was begun is done. */
+  /** The expected content if all started operations complete. */
   ModelLog model = new ModelLog(1, 0);
 
-  /** States in one of which a log may be found if an operation was cut off by a crash. */
+  /** The states that are acceptable if a crash interrupts the current operation. */
   private List<ModelLog> possible = new ArrayList<>();
 
-  /** Entries that were dropped; files with a tail of them can still be there. */
+  /** Dropped entries whose files may still exist. */
   private final List<ModelLog.Item> left = new ArrayList<>();
 
-  /** Entries up to here survive everything. */
+  /** Entries up to this index must survive any crash. */
   private long durable;
 
-  /** What the owner keeps durably: as in the votes files and checkpoints. */
+  /** Stands in for the replica's hard state and checkpoints. */
   private RecoveryPoint storedMark;
 
   private long checkpoint;
@@ -52,8 +49,6 @@ public final class LogScript implements LogListener {
     this.config = new LogConfig(fsync, fsync == FsyncPolicy.INTERVAL ? 100 : 0, segmentBytes);
   }
 
-  // -------------------------------------------------------------------------------- the log's
-  // owner
 
   @Override
   public void failed(String reason, Throwable cause) {}
@@ -70,8 +65,6 @@ public final class LogScript implements LogListener {
     storedMark = log == null ? storedMark : log.recoveryPoint();
   }
 
-  // -------------------------------------------------------------------------------------
-  // operations
 
   RecoveryHint hint() {
     boolean bootChanged = !disk.bootId().equals(openedBoot);
@@ -147,7 +140,7 @@ public final class LogScript implements LogListener {
     possible.add(model.copy());
     ModelLog after = new ModelLog(nextIndex, nextOffset);
     possible.add(after);
-    // If the only old segment has the new one's name, there is a moment without any.
+    // If the only old segment has the new one's name, there is briefly no segment.
     possible.add(new ModelLog(1, 0));
     durable = 0;
     checkpoint = 0;
@@ -158,14 +151,14 @@ public final class LogScript implements LogListener {
     possible.clear();
   }
 
-  /** The owner stores a checkpoint: the log is synced to it first. */
+  /** Syncs the log and records a checkpoint. */
   void checkpoint() throws IOException {
     sync();
     storedMark = log.recoveryPoint();
     checkpoint = Math.max(model.firstIndex - 1, model.lastIndex() - random.nextInt(5));
   }
 
-  /** Segments leave from the begin of the log; their files are deleted now, or not yet. */
+  /** Drops old segments and sometimes deletes their files. */
   void drop(Random choice) throws IOException {
     long offset =
         model.logEndOffset() - choice.nextInt((int) (model.logEndOffset() - model.firstOffset) + 1);
@@ -189,7 +182,7 @@ public final class LogScript implements LogListener {
     possible.clear();
   }
 
-  /** Until files are deleted, a late reader by index finds what was there. */
+  /** Dropped entries stay readable until their files are deleted. */
   private void checkDropped(Random choice) throws IOException {
     ModelLog.Item item = left.get(choice.nextInt(left.size()));
     assertThat(log.read(item.index())).isNull();
@@ -199,7 +192,7 @@ public final class LogScript implements LogListener {
     }
   }
 
-  /** A clean restart; what was dropped and not deleted is there again. */
+  /** Restarts cleanly. Dropped segments that were not deleted reappear. */
   void reopen() throws IOException {
     close();
     open();
@@ -207,7 +200,7 @@ public final class LogScript implements LogListener {
     forgetLeft();
   }
 
-  /** A file whose deletion was killed before it was durable can come back with a power cut. */
+  /** Power loss can undo a deletion that was not yet durable. */
   private void forgetLeft() {
     left.removeIf(item -> item.index() >= model.firstIndex);
   }
@@ -222,7 +215,7 @@ public final class LogScript implements LogListener {
     log = null;
   }
 
-  /** Random operation of a kind, 0..99. */
+  /** Runs the operation selected by a number from 0 to 99. */
   public void step(int kind) throws IOException {
     if (kind < 50) {
       append(1 + random.nextInt(6));
@@ -247,9 +240,9 @@ public final class LogScript implements LogListener {
     }
   }
 
-  /** The process ends, or the machine; then the log is opened again until it succeeds. */
+  /** Simulates a process crash or power loss, then reopens the log until recovery completes. */
   public void crashAndRecover(boolean power) throws IOException {
-    // After a failed fsync a start cuts back to the mark, and may be killed when it has.
+    // Recovery may have truncated to the recovery point before it was killed.
     boolean failed = log == null || log.failed();
     disk.kill();
     if (power) {
@@ -261,7 +254,7 @@ public final class LogScript implements LogListener {
       disk.killAfter(1 + random.nextInt(8));
       try {
         open();
-        // It had fewer operations to do.
+        // Recovery finished before the kill point.
         disk.kill();
       } catch (IOException e) {
         assertThat(disk.isDead()).as("open failed: %s", e).isTrue();
@@ -276,7 +269,7 @@ public final class LogScript implements LogListener {
     adopt(power || failed);
   }
 
-  /** Finds out in which of the possible states the log is, and checks that it is one of them. */
+  /** Checks that the log is in an acceptable state and adopts it as the model. */
   void adopt(boolean mayLose) throws IOException {
     List<ModelLog> states = possible.isEmpty() ? List.of(model) : List.copyOf(possible);
     ModelLog found = null;

@@ -11,7 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 
-/** What a log should hold, as a plain list; compares every way of reading with it. */
+/** A list-based model of a log, against which all read methods are compared. */
 final class ModelLog {
 
   /** An entry as it should be stored. */
@@ -29,7 +29,7 @@ final class ModelLog {
   final long firstOffset;
   final List<Item> items = new ArrayList<>();
 
-  /** Of the last entry in front of the first one. */
+  /** The term before the first entry. */
   private long termBefore = 1;
 
   ModelLog(long firstIndex, long firstOffset) {
@@ -44,7 +44,7 @@ final class ModelLog {
     return copy;
   }
 
-  /** Without the entries before an index. */
+  /** Removes the entries before an index. */
   ModelLog from(long index) {
     int dropped = Math.toIntExact(index - firstIndex);
     ModelLog rest =
@@ -55,7 +55,7 @@ final class ModelLog {
     return rest;
   }
 
-  /** With those of some earlier entries in front that a log beginning at an index has. */
+  /** Prepends earlier entries so that the model starts at the given index. */
   ModelLog withFront(List<Item> earlier, long index) {
     int skipped = 0;
     while (skipped < earlier.size() && earlier.get(skipped).index < index) {

@@ -12,10 +12,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.stream.Stream;
 
-/**
- * Measures appends and reads of one log on the real disk, by hand: {@code PartitionLogBenchmark
- * <directory>}. Not a test; numbers depend on the machine.
- */
+/** A manual benchmark of one log on the local disk: {@code PartitionLogBenchmark <directory>}. */
 public final class PartitionLogBenchmark {
 
   private static final int ROUNDS = 5;

@@ -22,10 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * One writer that appends, rolls and truncates, readers of every kind, and a timer that syncs, on
- * the real disk. A reader gets an entry as it was written, or nothing.
- */
+/** Runs readers and a sync timer concurrently with a writer that appends, rolls and truncates. */
 @Timeout(60)
 class PartitionLogConcurrencyTest {
 
@@ -35,13 +32,13 @@ class PartitionLogConcurrencyTest {
 
   private final AtomicBoolean stop = new AtomicBoolean();
 
-  /** Entries up to here are never truncated: committed. */
+  /** Entries up to this index are never truncated. */
   private final AtomicLong committed = new AtomicLong();
 
   private final AtomicLong committedOffset = new AtomicLong();
   private PartitionLog log;
 
-  /** A batch that says in its body which entry it is. */
+  /** Creates a batch whose body contains its index and term. */
   private static ByteBuffer batch(long index, long term, boolean control, int size) {
     ByteBuffer batch =
         control ? TestBatches.control(size, index) : TestBatches.records(2, 61 + size, index, 0);

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What a start makes of files that are not as they were written. */
+/** Tests how recovery and reads handle torn and corrupt files. */
 @Timeout(60)
 class PartitionLogCorruptionTest {
 
@@ -91,7 +91,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void badBatchBelowTheMarkIsDamage() throws IOException {
+  void invalidBatchBeforeRecoveryPointIsCorruption() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced - 250, 3);
     assertDamaged(hint(0, KILLED), 4);
@@ -99,7 +99,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void badBatchBelowTheCheckpointOrDurableMarkIsDamage() throws IOException {
+  void checkpointAndStoredRecoveryPointProtectEntries() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
     assertDamaged(new RecoveryHint(0, new RecoveryPoint(8, 1, synced + 600), POWER_CUT), 7);
@@ -109,7 +109,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void aDamagedRangeThatEndsIsKnown() throws IOException {
+  void corruptClosedSegmentIsDetectedOnRead() throws IOException {
     PartitionLog log = open(FsyncPolicy.OS, RecoveryHint.NONE);
     log.append(List.of(new BatchEntry(1, 1, records(1, 3000, 1, 1))));
     log.append(List.of(new BatchEntry(2, 1, records(1, 3000, 1, 1))));
@@ -126,7 +126,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void badBatchAboveTheMarkIsCutAfterAPowerCut() throws IOException {
+  void truncatesTornTailAfterPowerLoss() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
     try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT))) {
@@ -143,7 +143,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void badBatchOfFullLengthIsDamageAfterAKill() throws IOException {
+  void badChecksumAfterProcessCrashIsCorruption() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
     assertDamaged(hint(0, KILLED), 7);
@@ -151,7 +151,7 @@ class PartitionLogCorruptionTest {
 
   @ParameterizedTest
   @ValueSource(ints = {1, 60, 61, 199})
-  void batchCutShortAboveTheMarkIsCut(int rest) throws IOException {
+  void truncatesIncompleteBatchAfterProcessCrash(int rest) throws IOException {
     int synced = halfSynced();
     resize(lastFile(".log"), synced + 200 + rest);
     try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, KILLED))) {
@@ -161,7 +161,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void fileThatEndsBelowTheMarkIsDamage() throws IOException {
+  void fileEndingBeforeRecoveryPointIsCorruption() throws IOException {
     int synced = halfSynced();
     resize(lastFile(".log"), synced - 100);
     assertDamaged(hint(0, KILLED), 5);
@@ -172,7 +172,7 @@ class PartitionLogCorruptionTest {
 
   @ParameterizedTest
   @ValueSource(ints = {0, 1, 7, 60, 61, 100})
-  void newestSegmentCutIntoItsHeadOpensIfNothingWasSyncedInIt(int size) throws IOException {
+  void recreatesUnsyncedSegmentWithIncompleteHeader(int size) throws IOException {
     PartitionLog log = open(FsyncPolicy.OS, RecoveryHint.NONE);
     append(log, 19);
     assertThat(log.segmentCount()).isEqualTo(1);
@@ -194,7 +194,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void checkpointBeyondTheLogIsDamage() throws IOException {
+  void checkpointBeyondLogIsCorruption() throws IOException {
     halfSynced();
     assertDamaged(hint(11, KILLED), 11);
     disk.lose(lastFile(".log"));
@@ -202,7 +202,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void missingSegmentIsDamageIfItWasSyncedElseTheRestIsSetAside() throws IOException {
+  void missingSegmentIsCorruptionOnlyIfSynced() throws IOException {
     PartitionLog log = open(FsyncPolicy.OS, RecoveryHint.NONE);
     append(log, 60);
     disk.kill();
@@ -221,7 +221,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void foreignAndNewerFilesAreRefusedUntouched() throws IOException {
+  void rejectsForeignAndNewerFilesUnchanged() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, RecoveryHint.NONE);
     append(log, 3);
     log.close();
@@ -264,7 +264,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void renamedSegmentIsRefused() throws IOException {
+  void rejectsRenamedSegment() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, RecoveryHint.NONE);
     append(log, 3);
     log.close();
@@ -276,7 +276,6 @@ class PartitionLogCorruptionTest {
         .hasMessageContaining("was written as");
   }
 
-  /** Whatever single bit rots, nobody is ever given anything but what was written. */
   @Test
   void noFlippedBitIsEverServed() throws IOException {
     LogScript script = new LogScript(11, FsyncPolicy.ALWAYS, 1024);
@@ -319,14 +318,14 @@ class PartitionLogCorruptionTest {
         script.log.close();
       }
     }
-    assertThat(rejected).as("refused at the start").isPositive();
+    assertThat(rejected).as("detected by recovery").isPositive();
     assertThat(found).as("found by reading").isPositive();
-    assertThat(harmless).as("in what is derived").isPositive();
+    assertThat(harmless).as("harmless flips in derived data").isPositive();
   }
 
-  /** It may hold what was synced since the last mark; a power cut alone leaves no errors. */
+  /** Power loss causes no read errors, and the sector may hold synced data. */
   @Test
-  void anUnreadableSectorAboveTheMarkIsNoTornTail() throws IOException {
+  void badBlockAfterRecoveryPointIsCorruption() throws IOException {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 100, 20_000);
     PartitionLog log =
         PartitionLog.open(
@@ -346,7 +345,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void anUnreadableHeadOfANewSegmentIsNoTornTail() throws IOException {
+  void badBlockInSegmentHeaderIsCorruption() throws IOException {
     PartitionLog log = open(FsyncPolicy.OS, RecoveryHint.NONE);
     append(log, 16);
     log.sync();
@@ -360,9 +359,8 @@ class PartitionLogCorruptionTest {
     assertDamaged(hint(0, POWER_CUT), SegmentName.parse(lastFile(".log")).firstIndex());
   }
 
-  /** Whatever sector cannot be read any more: it is damage, and all other entries are served. */
   @Test
-  void anUnreadableSectorIsDamage() throws IOException {
+  void badBlockAffectsOnlyNearbyEntries() throws IOException {
     LogScript script = new LogScript(12, FsyncPolicy.ALWAYS, 30_000);
     script.open();
     for (int i = 0; i < 40; i++) {
@@ -397,12 +395,12 @@ class PartitionLogCorruptionTest {
         script.log.close();
       }
     }
-    assertThat(rejected).as("refused at the start").isPositive();
+    assertThat(rejected).as("detected by recovery").isPositive();
     assertThat(found).as("found by reading").isPositive();
   }
 
   @Test
-  void aFileThatIsGoneUnderAnOpenLogIsDamage() throws IOException {
+  void deletedSegmentOfOpenLogIsCorruption() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, RecoveryHint.NONE);
     append(log, 60);
     log.close();
@@ -419,7 +417,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void indexIsMadeAgainWhenMissingOrDamaged() throws IOException {
+  void rebuildsMissingOrCorruptIndex() throws IOException {
     LogScript script = new LogScript(5, FsyncPolicy.ALWAYS, 1024);
     script.open();
     for (int i = 0; i < 10; i++) {
@@ -454,7 +452,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void damagedFooterIsWrittenAgain() throws IOException {
+  void rewritesCorruptFooter() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, RecoveryHint.NONE);
     append(log, 40);
     log.close();
@@ -469,7 +467,7 @@ class PartitionLogCorruptionTest {
   }
 
   @Test
-  void startReadsOnlyBehindTheCheckpoint() throws IOException {
+  void recoveryScansOnlyFromCheckpoint() throws IOException {
     LogConfig large = new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20);
     PartitionLog log =
         PartitionLog.open(

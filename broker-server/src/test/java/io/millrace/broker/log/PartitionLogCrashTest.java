@@ -7,7 +7,7 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** One scenario with everything in it, killed at every single operation. */
+/** Crashes fixed scenarios at every file operation. */
 @Timeout(120)
 class PartitionLogCrashTest {
 
@@ -84,7 +84,7 @@ class PartitionLogCrashTest {
   }
 
   @Test
-  void killedAtEveryOperationEveryRestartSucceeds() throws IOException {
+  void recoversFromCrashAtEveryOperation() throws IOException {
     for (long seed = 1; seed <= 3; seed++) {
       LogScript whole = run(seed, 0);
       long operations = whole.disk.operations();
@@ -96,9 +96,9 @@ class PartitionLogCrashTest {
     }
   }
 
-  /** The log begins somewhere in what was dropped, without a hole behind it. */
+  /** Dropped segments may reappear, but without a gap. */
   @Test
-  void killedAtEveryOperationWhileSegmentsLeave() throws IOException {
+  void recoversFromCrashDuringSegmentDeletion() throws IOException {
     for (long seed = 1; seed <= 4; seed++) {
       long operations = run(DROPS, seed, 0).disk.operations();
       assertThat(operations).isGreaterThan(150);
@@ -128,7 +128,7 @@ class PartitionLogCrashTest {
   }
 
   @Test
-  void everyKillOfARecoveryIsRecovered() {
+  void recoversFromCrashDuringRecovery() {
     for (int killAt = 1; killAt <= 40; killAt++) {
       LogScript script = new LogScript(4, FsyncPolicy.OS, SEGMENT_BYTES);
       try {

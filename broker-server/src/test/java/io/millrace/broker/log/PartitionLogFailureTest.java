@@ -21,7 +21,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Failing disks, refused entries, and what readers see meanwhile. */
+/** Tests disk failures and invalid appends. */
 @Timeout(30)
 class PartitionLogFailureTest {
 
@@ -39,7 +39,7 @@ class PartitionLogFailureTest {
         public void lowerRecoveryPoint(RecoveryPoint mark) throws IOException {
           markWhenLowered = log == null ? null : log.recoveryPoint();
           if (marksCannotBeStored) {
-            throw new IOException("no room");
+            throw new IOException("no space");
           }
         }
       };
@@ -71,7 +71,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void failedFsyncEndsWritingForGoodAndIsNotRepeated() throws IOException {
+  void failedFsyncMakesLogReadOnlyWithoutRetry() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 3));
     RecoveryPoint mark = log.recoveryPoint();
@@ -101,7 +101,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void readsGoOnAfterAFailure() throws IOException {
+  void readsContinueAfterFailure() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 3));
     disk.failWrite(1);
@@ -115,7 +115,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void fullDiskLeavesATailThatTheNextOpenCuts() throws IOException {
+  void recoveryTruncatesPartialWriteOfFullDisk() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 10));
     disk.capacity(disk.usedBytes() + 1000);
@@ -124,7 +124,7 @@ class PartitionLogFailureTest {
         .hasMessageContaining("No space left");
     assertThat(log.lastIndex()).isEqualTo(10);
     assertThat(log.failed()).isTrue();
-    assertThat(log.durabilityUnknown()).as("what was written before").isFalse();
+    assertThat(log.durabilityUnknown()).as("earlier writes").isFalse();
     log.close();
 
     disk.capacity(Long.MAX_VALUE);
@@ -137,22 +137,22 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void refusesWhatMustNotBeAppendedAndWritesNothing() throws IOException {
+  void rejectsInvalidEntriesWithoutWriting() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(List.of(new BatchEntry(1, 5, records(1, 100, 0, 0))));
     long writes = disk.writes();
     ByteBuffer good = records(1, 100, 0, 0);
     assertThatThrownBy(() -> log.append(List.of(new BatchEntry(3, 5, good))))
         .isInstanceOf(IllegalStateException.class)
-        .hasMessageContaining("entry 3 where entry 2 is next");
+        .hasMessageContaining("expected index 2");
     assertThatThrownBy(
             () -> log.append(List.of(new BatchEntry(2, 5, good), new BatchEntry(2, 5, good))))
         .isInstanceOf(IllegalStateException.class)
-        .hasMessageContaining("entry 2 where entry 3 is next");
+        .hasMessageContaining("expected index 3");
     for (long term : new long[] {4, 0, -1, 1L << 31}) {
       assertThatThrownBy(() -> log.append(List.of(new BatchEntry(2, term, good))))
           .isInstanceOf(IllegalStateException.class)
-          .hasMessageContaining("has term " + term + ", must be from 5 to 2147483647");
+          .hasMessageContaining("term " + term + " is outside 5..2147483647");
     }
     ByteBuffer shortened = good.duplicate().limit(99);
     ByteBuffer oldMagic = records(1, 100, 0, 0).put(BatchHeader.MAGIC_OFFSET, (byte) 1);
@@ -161,7 +161,7 @@ class PartitionLogFailureTest {
     for (ByteBuffer bad : List.of(shortened, oldMagic, noRecords, head, ByteBuffer.allocate(3))) {
       assertThatThrownBy(() -> log.append(List.of(new BatchEntry(2, 5, bad))))
           .isInstanceOf(IllegalArgumentException.class)
-          .hasMessageContaining("entry 2 is no batch");
+          .hasMessageContaining("Cannot append entry 2");
     }
     assertThatThrownBy(() -> log.truncateSuffix(-1)).isInstanceOf(IllegalArgumentException.class);
     assertThat(disk.writes()).isEqualTo(writes);
@@ -196,7 +196,7 @@ class PartitionLogFailureTest {
     }
     log.append(small);
     assertThat(disk.syncs() - syncs).isEqualTo(1);
-    // 7,000 bytes through the 700 bytes of this disk's buffers, and the sync mark.
+    // 7,000 bytes through 700-byte buffers, plus the recovery point.
     assertThat(disk.writes() - writes).isLessThanOrEqualTo(12);
   }
 
@@ -221,7 +221,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void truncationIsSyncedUnderEveryPolicyAlsoBackToTheMark() throws IOException {
+  void truncationIsDurableUnderEveryPolicy() throws IOException {
     PartitionLog log = open(FsyncPolicy.OS, false);
     log.append(entries(1, 5));
     log.sync();
@@ -240,7 +240,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void theMarkInMemoryIsLoweredBeforeTheStoredOneAndStaysIfThatFails() throws IOException {
+  void lowersRecoveryPointInMemoryFirstAndRestoresItOnFailure() throws IOException {
     log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 10));
     log.truncateSuffix(8);
@@ -262,7 +262,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void readersSeeWhatIsWrittenWhileTheFsyncHangs() throws Exception {
+  void readsDoNotWaitForFsync() throws Exception {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 5));
     CountDownLatch inSync = new CountDownLatch(1);
@@ -309,7 +309,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void resetSetsTheFilesAsideAndGoesOn() throws IOException {
+  void resetQuarantinesFiles() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 5));
     FetchSlice lent = log.slice(0, 5, 1 << 20);
@@ -342,7 +342,7 @@ class PartitionLogFailureTest {
   }
 
   @Test
-  void closedLogAnswersLateReadersWithNothing() throws IOException {
+  void closedLogReadsAsEmpty() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 5));
     FetchSlice lent = log.slice(0, 5, 1 << 20);

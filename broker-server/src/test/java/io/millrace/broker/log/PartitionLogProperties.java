@@ -11,7 +11,7 @@ import net.jqwik.api.constraints.IntRange;
 import net.jqwik.api.constraints.LongRange;
 import net.jqwik.api.constraints.Size;
 
-/** The log against a plain list, for any order of operations and crashes. */
+/** Compares the log with a list model under random operations and crashes. */
 class PartitionLogProperties {
 
   private static final int KILL = 100;

@@ -140,7 +140,7 @@ class PartitionLogReadTest {
   }
 
   @Test
-  void footerSumsUpItsSegment() throws IOException {
+  void footerSummarizesSegment() throws IOException {
     LogListener times =
         new LogListener() {
           @Override
@@ -180,7 +180,7 @@ class PartitionLogReadTest {
   }
 
   @Test
-  void openFilesStayFewWhateverIsRead() throws IOException {
+  void boundsOpenFiles() throws IOException {
     LogScript script = new LogScript(8, FsyncPolicy.ALWAYS, 1024);
     script.open();
     while (script.log.segmentCount() < 60) {
@@ -192,7 +192,7 @@ class PartitionLogReadTest {
   }
 
   @Test
-  void aDeletedIndexOfAnOpenLogIsMadeAgain() throws IOException {
+  void rebuildsIndexDeletedWhileOpen() throws IOException {
     LogScript script = new LogScript(8, FsyncPolicy.ALWAYS, 1024);
     script.open();
     while (script.log.segmentCount() < 12) {
@@ -215,7 +215,7 @@ class PartitionLogReadTest {
   }
 
   @Test
-  void endOfTermTellsATruncatedReader() throws IOException {
+  void findsEndOffsetOfTerm() throws IOException {
     PartitionLog log = open(1 << 20, LogListener.NONE);
     log.append(
         List.of(

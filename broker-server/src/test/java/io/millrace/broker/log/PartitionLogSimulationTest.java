@@ -9,7 +9,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** AckedNeverLost and OffsetsDense, through crashes at random moments. */
+/** Checks that random crashes lose no durable entry and leave no offset gap. */
 @Timeout(120)
 class PartitionLogSimulationTest {
 
@@ -29,7 +29,7 @@ class PartitionLogSimulationTest {
 
   @ParameterizedTest
   @EnumSource(FsyncPolicy.class)
-  void survivesCrashesWhileSegmentsLeave(FsyncPolicy fsync) {
+  void survivesCrashesDuringSegmentDeletion(FsyncPolicy fsync) {
     for (long seed = 1; seed <= OTHER_SEEDS; seed++) {
       run(fsync, seed, true);
     }
@@ -39,9 +39,7 @@ class PartitionLogSimulationTest {
     run(fsync, seed, false);
   }
 
-  /**
-   * @param drops segments leave from the begin, too; chosen apart, so that seeds keep their meaning
-   */
+  /** Runs one seed. Drops use a separate random source, so that regression seeds keep their meaning. */
   private static void run(FsyncPolicy fsync, long seed, boolean drops) {
     Random dropChoice = new Random(seed);
     try {
@@ -76,19 +74,19 @@ class PartitionLogSimulationTest {
     }
   }
 
-  /** Found by longer runs; each failed once. */
+  /** Seeds that once failed in longer runs. */
   @ParameterizedTest
   @CsvSource({
-    "ALWAYS, 2963, a cut back to the mark that was killed before later segments were dropped",
+    "ALWAYS, 2963, crash between truncation and discarding later segments",
     "OS, 2668, a truncation whose fsync failed and whose new size was never written",
-    "ALWAYS, 3459, the note of a failed fsync that came back after a power cut",
-    "ALWAYS, 2964, the same inside an index file that had been made again",
-    "OS, 640, a mark that stayed low after a power cut",
-    "INTERVAL, 20558, index entries of torn batches that came back after the next power cut",
+    "ALWAYS, 3459, fsync failure flag reappeared after power loss",
+    "ALWAYS, 2964, the same in a rebuilt index",
+    "OS, 640, recovery point stayed low after power loss",
+    "INTERVAL, 20558, index entries of torn batches reappeared after power loss",
     "OS, 39663, a reset that was killed before its last rename was durable",
-    "ALWAYS, 55713, the index of a dropped segment that came back with its mark",
-    "OS, 56436, a truncation to exactly the mark that was not synced",
-    "OS, 15018, marks lowered for a truncation from the wrong end",
+    "ALWAYS, 55713, discarded index reappeared with its recovery point",
+    "OS, 56436, truncation to exactly the recovery point was not synced",
+    "OS, 15018, recovery points lowered in the wrong order",
   })
   void namedRegressions(FsyncPolicy fsync, long seed, String what) {
     assertThat(what).isNotBlank();

@@ -31,7 +31,7 @@ import org.apache.kafka.common.record.internal.RecordBatch;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What is on disk: bytes that must never change, and Kafka's own reader on our files. */
+/** Pins the on-disk format and checks that Kafka can read it. */
 class SegmentFormatCompatTest {
 
   @TempDir Path directory;
@@ -43,7 +43,7 @@ class SegmentFormatCompatTest {
   }
 
   @Test
-  void segmentHeadOfVersion1() throws Exception {
+  void segmentHeaderOfVersion1() throws Exception {
     LogIdentity identity =
         new LogIdentity("cluster", new UUID(0x0102030405060708L, 0x090a0b0c0d0e0f10L), 5);
     SegmentHeader head = new SegmentHeader(identity, new SegmentName(258, 772), 1234567890123L);
@@ -62,7 +62,7 @@ class SegmentFormatCompatTest {
   }
 
   @Test
-  void segmentFootOfVersion1() throws Exception {
+  void segmentFooterOfVersion1() throws Exception {
     EpochTable epochs = EpochTable.EMPTY.with(3, 772, 258).with(9, 800, 270);
     SegmentFooter footer =
         new SegmentFooter(1000, 515, 1234567890123L, 111, 222, 333, 0x01020304, epochs);
@@ -93,7 +93,7 @@ class SegmentFormatCompatTest {
     assertThat(RecoveryPointSlot.decode(mark.encode(), 0)).isEqualTo(mark);
   }
 
-  /** The chain of the footer, computed from the bytes of the file alone. */
+  /** Computes the CRC chain independently from the file's bytes. */
   @Test
   void crcChainCoversTheHeadersAsStored() throws IOException {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, 1024);
@@ -121,7 +121,7 @@ class SegmentFormatCompatTest {
     }
   }
 
-  /** Kafka's file reader, which its DumpLogSegments uses, on whole segment files. */
+  /** Uses the reader behind Kafka's DumpLogSegments. */
   @Test
   void kafkaReadsTheSegments() throws IOException {
     List<String> written = new ArrayList<>();
@@ -177,14 +177,13 @@ class SegmentFormatCompatTest {
       }
     }
     assertThat(read).isEqualTo(written);
-    assertThat(footers).as("heads and footers").isGreaterThan(2);
+    assertThat(footers).as("headers and footers").isGreaterThan(2);
   }
 
   private static byte[] key(int number) {
     return number == 0 ? null : ("key" + number).getBytes(StandardCharsets.UTF_8);
   }
 
-  /** Ours reads the records that Kafka's reader saw. */
   @Test
   void weReadWhatWeStored() throws Exception {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 0, 20_000);

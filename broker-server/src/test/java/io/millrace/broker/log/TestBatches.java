@@ -9,12 +9,12 @@ import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
 import java.util.Random;
 
-/** Batches for tests: valid headers and checksums around bytes that nobody reads. */
+/** Creates batches with valid headers and checksums but random bodies. */
 public final class TestBatches {
 
   private TestBatches() {}
 
-  /** A record batch of a total size; all its records claim one timestamp. */
+  /** Creates a record batch of the given total size. */
   public static ByteBuffer records(int count, int totalBytes, long timestamp, long seed) {
     byte[] bytes = new byte[Math.max(totalBytes, BatchHeader.SIZE)];
     new Random(seed).nextBytes(bytes);
@@ -34,7 +34,7 @@ public final class TestBatches {
     return seal(batch);
   }
 
-  /** A control batch of a type that the log does not look into. */
+  /** Creates a control batch that is opaque to the log. */
   public static ByteBuffer control(int valueBytes, long seed) {
     byte[] value = new byte[valueBytes];
     new Random(seed).nextBytes(value);
@@ -52,7 +52,7 @@ public final class TestBatches {
     return batch.clear();
   }
 
-  /** What the log has to store for a batch. */
+  /** Returns the expected stored form of a batch. */
   public static ByteBuffer stored(ByteBuffer batch, long baseOffset, long term) {
     ByteBuffer copy = ByteBuffer.allocate(batch.remaining()).put(batch.duplicate()).flip();
     BatchHeader.patch(copy, baseOffset, (int) term);

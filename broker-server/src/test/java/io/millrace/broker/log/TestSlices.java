@@ -8,12 +8,12 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 
-/** Slices of any file, for tests of those who send slices. */
+/** Creates fetch slices over arbitrary files. */
 public final class TestSlices {
 
   private TestSlices() {}
 
-  /** An open file with its count of users. */
+  /** A reference-counted file. */
   public static final class OpenFile {
     private final FileCache handles;
     private final FileCache.Handle handle;
@@ -35,7 +35,7 @@ public final class TestSlices {
       return new FetchSlice(regions, List.of(handle), bytes, 0, 0, 1);
     }
 
-    /** 0 when every slice was released. */
+    /** Returns 0 once every slice is released. */
     public int openCount() {
       return handles.openFiles();
     }

@@ -21,28 +21,28 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Deaths while a data directory is made or used, and while a replica's directory comes or goes. */
+/** Crashes at every file operation while data and replica directories are created, used and deleted. */
 @Timeout(120)
 class DirectoryKillPointsTest {
 
   private static final String CLUSTER = "c1";
 
-  /** Locks are the operating system's, so they need a real place. */
+  /** Directory locks need a real directory. */
   @TempDir Path data;
 
   @Test
-  void everyPointOfAFormatAndOfARun() {
+  void survivesCrashDuringFormatAndRun() {
     assertThat(KillPoints.everywhere("data directory", 1, DataLife::new)).isGreaterThan(100);
   }
 
-  /** Formats, runs, writes, stops; and must know after each death what may be lost. */
+  /** Formats, runs and stops, and checks that every power loss is detected. */
   private final class DataLife implements KillPoints.Life {
 
     private final SimulatedDisk disk;
     private DataDirectory open;
     private LocalBroker identity;
 
-    /** Boot in which something was written that nobody has judged since; null = none. */
+    /** The boot id of writes that have not been recovered yet, or null. */
     private String writtenInBoot;
 
     DataLife(long seed) {
@@ -63,7 +63,7 @@ class DirectoryKillPointsTest {
 
     private void format() {
       if (!DataDirectory.isFormatted(disk, data)) {
-        assertThat(identity).as("a format that was answered is not forgotten").isNull();
+        assertThat(identity).as("a completed format is durable").isNull();
         BrokerStorage.format(disk, data, CLUSTER, 1, List.of(1));
       }
     }
@@ -77,7 +77,7 @@ class DirectoryKillPointsTest {
     }
 
     private void stop() {
-      // All is on disk by now, so the mark may be found or not.
+      // All data is durable, so either a clean or an unclean shutdown is acceptable.
       writtenInBoot = null;
       open.closeCleanly();
       open = null;
@@ -88,7 +88,7 @@ class DirectoryKillPointsTest {
       assertThat(identity).isIn(null, open.identity());
       identity = open.identity();
       if (writtenInBoot != null && !writtenInBoot.equals(disk.bootId())) {
-        assertThat(open.unsyncedBytesMayBeLost()).as("power was lost under a run").isTrue();
+        assertThat(open.unsyncedBytesMayBeLost()).as("power loss while running").isTrue();
       }
       open.markRecovered();
       writtenInBoot = disk.bootId();
@@ -120,7 +120,7 @@ class DirectoryKillPointsTest {
   }
 
   @Test
-  void everyPointOfAReplicaThatComesAndGoes() {
+  void survivesCrashDuringReplicaCreationAndDeletion() {
     long points = 0;
     for (long seed = 1; seed <= 10; seed++) {
       points += KillPoints.everywhere("replica directory", seed, ReplicaDirectoryLife::new);
@@ -128,7 +128,7 @@ class DirectoryKillPointsTest {
     assertThat(points).isGreaterThan(500);
   }
 
-  /** As the reconciler does it: each step again until it is done, and never back. */
+  /** Repeats each step until it completes, as the reconciler does. */
   private static final class ReplicaDirectoryLife implements KillPoints.Life {
 
     private static final Path TOPICS = Path.of("/data/topics");
@@ -200,7 +200,7 @@ class DirectoryKillPointsTest {
         try {
           votes.close();
         } catch (IOException e) {
-          assertThat(disk.isDead()).as("votes failed alive: %s", e).isTrue();
+          assertThat(disk.isDead()).as("hard state failed without a crash: %s", e).isTrue();
         }
         votes = null;
       }
@@ -215,7 +215,7 @@ class DirectoryKillPointsTest {
         case NOTHING -> directories.create(id);
         case CREATED -> {
           if (state == DirectoryState.MISSING) {
-            // Only a deletion that had begun.
+            // Possible only after the deletion has started.
             assertThat(disk.list(TOPICS)).anyMatch(path -> path.toString().contains("aside-"));
           } else {
             assertThat(state).isEqualTo(DirectoryState.PRESENT);
@@ -232,7 +232,7 @@ class DirectoryKillPointsTest {
       assertThat(disk.list(TOPICS)).containsExactly(directories.of(other));
       assertThat(directories.state(other)).isEqualTo(DirectoryState.PRESENT);
       assertThat(disk.allContent().keySet())
-          .as("nothing of it is left")
+          .as("remaining files")
           .noneMatch(path -> path.toString().contains(id.topicId().toString()));
     }
   }

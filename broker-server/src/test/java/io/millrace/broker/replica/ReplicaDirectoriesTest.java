@@ -14,7 +14,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Whose a directory is, also when its note of that has rotted. */
 @Timeout(30)
 class ReplicaDirectoriesTest {
 
@@ -34,16 +33,16 @@ class ReplicaDirectoriesTest {
   }
 
   @Test
-  void itSaysWhoseItIs() throws IOException {
+  void identifiesOwner() throws IOException {
     assertThat(directories.state(id)).isEqualTo(DirectoryState.PRESENT);
     assertThat(directories.state(new ReplicaId(id.topicId(), 0, 2)))
         .isEqualTo(DirectoryState.FOREIGN);
     assertThat(directories.all()).containsExactly(id);
   }
 
-  /** Its topic is deleted while it is leaving: nobody else will ever look for what is left. */
+  /** The topic is deleted while the replica is being removed. */
   @Test
-  void aDeletionGoesOnWithWhatAnEarlierOneBegan() throws IOException {
+  void completesInterruptedDeletion() throws IOException {
     disk.killAfter(3);
     assertThatThrownBy(
             () -> {
@@ -58,9 +57,9 @@ class ReplicaDirectoriesTest {
     assertThat(disk.list(TOPICS)).isEmpty();
   }
 
-  /** It is not known whose it is, which is not the same as known to be another's. */
+  /** An unknown owner must not be mistaken for a foreign one. */
   @Test
-  void withAFlippedBitOrCutItSaysNothing() throws IOException {
+  void treatsCorruptIdAsMissing() throws IOException {
     byte[] good = disk.content(idFile);
     for (int at = 0; at < good.length - 1; at++) {
       byte[] flipped = good.clone();
@@ -68,7 +67,7 @@ class ReplicaDirectoriesTest {
       disk.put(idFile, flipped);
       assertThat(directories.state(id)).as("byte %d", at).isEqualTo(DirectoryState.EMPTY);
       disk.put(idFile, Arrays.copyOf(good, at));
-      assertThat(directories.state(id)).as("cut to %d", at).isEqualTo(DirectoryState.EMPTY);
+      assertThat(directories.state(id)).as("truncated to %d", at).isEqualTo(DirectoryState.EMPTY);
     }
     directories.create(id);
     assertThat(directories.state(id)).isEqualTo(DirectoryState.PRESENT);

@@ -20,7 +20,7 @@ class BatchCorruptionTest {
 
   @ParameterizedTest
   @EnumSource(Compression.class)
-  void everyFlippedBitOfARecordBatchIsRefused(Compression codec) {
+  void rejectsEveryBitFlipInRecordBatch(Compression codec) {
     ByteBuffer good = TestBatches.build(codec, TestBatches.sample(), 7, (short) 1, 100);
     for (int bit = 0; bit < good.remaining() * 8; bit++) {
       if (outsideTheChecks(bit / 8)) {
@@ -44,7 +44,7 @@ class BatchCorruptionTest {
   }
 
   @Test
-  void everyFlippedBitOfAControlBatchIsRefused() {
+  void rejectsEveryBitFlipInControlBatch() {
     ByteBuffer good = ControlBatch.encode(ControlType.COMMIT.code(), new byte[] {1, 2, 3, 4});
     for (int bit = 0; bit < good.remaining() * 8; bit++) {
       if (outsideTheChecks(bit / 8)) {
@@ -56,7 +56,7 @@ class BatchCorruptionTest {
   }
 
   @Test
-  void flippedBitInsideTheChecksumIsNamedAsCorruption() {
+  void reportsChecksumMismatchAsCorruption() {
     ByteBuffer good = TestBatches.build(Compression.NONE, TestBatches.sample());
     for (int at = BatchHeader.CRC_OFFSET; at < good.remaining(); at++) {
       ByteBuffer batch = flipped(good, at * 8 + 5);

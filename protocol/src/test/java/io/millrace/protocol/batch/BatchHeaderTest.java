@@ -39,7 +39,7 @@ class BatchHeaderTest {
   }
 
   @Test
-  void hotFieldsAreThoseOfTheHeader() {
+  void staticAccessorsMatchDecodedHeader() {
     ByteBuffer buf = counting(3);
     BatchHeader header = BatchHeader.read(buf, 3);
     assertThat(BatchHeader.baseOffset(buf, 3)).isEqualTo(header.baseOffset());
@@ -86,7 +86,7 @@ class BatchHeaderTest {
   }
 
   @Test
-  void lengthIsNotBelievedIntoOverflow() {
+  void hugeLengthDoesNotOverflow() {
     ByteBuffer buf = ByteBuffer.allocate(100);
     buf.putInt(BatchHeader.BATCH_LENGTH_OFFSET, Integer.MAX_VALUE);
     assertThat(BatchHeader.sizeInBytes(buf, 0)).isEqualTo(2147483659L);
@@ -118,6 +118,6 @@ class BatchHeaderTest {
     assertThat(Compression.of(-1)).isNull();
     assertThatThrownBy(() -> Compression.of("brotli"))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessage("compression 'brotli' is not known; use one of none, gzip, snappy, lz4, zstd");
+        .hasMessage("Unknown compression 'brotli'; use one of none, gzip, snappy, lz4, zstd");
   }
 }

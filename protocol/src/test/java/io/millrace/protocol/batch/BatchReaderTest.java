@@ -47,11 +47,11 @@ class BatchReaderTest {
     assertThat(batch.remaining()).isLessThan(MIB);
 
     InvalidBatchException e = unreadable(batch, MIB);
-    assertThat(e).hasMessageContaining("(" + codec + ") are over the limit of 1048576 bytes after");
+    assertThat(e).hasMessageContaining("(" + codec + "exceed the limit of 1048576 bytes after");
     assertThat(e.nextOffset()).isEqualTo(42);
 
     int exact = TestBatches.build(Compression.NONE, BOMB).remaining() - BatchHeader.SIZE;
-    assertThat(unreadable(batch, exact - 1)).hasMessageContaining("over the limit");
+    assertThat(unreadable(batch, exact - 1)).hasMessageContaining("exceed the limit");
     assertThat(BatchReader.records(batch, exact)).isEqualTo(views(41, BOMB));
   }
 
@@ -71,7 +71,7 @@ class BatchReaderTest {
     ByteBuffer batch = withPayload(Compression.ZSTD, 1, out.toByteArray());
     assertThat(out.size()).isLessThan(10_000);
     assertThat(BatchReader.records(batch, 16 * MIB)).isEqualTo(views(0, BOMB));
-    assertThat(unreadable(batch, MIB)).hasMessageContaining("over the limit of 1048576");
+    assertThat(unreadable(batch, MIB)).hasMessageContaining("exceed the limit of 1048576");
   }
 
   @Test
@@ -85,13 +85,13 @@ class BatchReaderTest {
         .putInt(claim.length)
         .put(claim);
     assertThat(unreadable(withPayload(Compression.SNAPPY, 1, framed), MIB))
-        .hasMessageContaining("over the limit");
+        .hasMessageContaining("exceed the limit");
     assertThat(unreadable(withPayload(Compression.SNAPPY, 1, claim), MIB))
-        .hasMessageContaining("over the limit");
+        .hasMessageContaining("exceed the limit");
   }
 
   @Test
-  void gzipMembersWrittenOneAfterTheOtherAreRead() throws Exception {
+  void readsConcatenatedGzipMembers() throws Exception {
     byte[] records = rawRecords(TestBatches.sample());
     ByteArrayOutputStream out = new ByteArrayOutputStream();
     out.writeBytes(gzip(Arrays.copyOfRange(records, 0, 100)));
@@ -148,7 +148,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void snappyStreamsWrittenOneAfterTheOtherAreRead() throws Exception {
+  void readsConcatenatedSnappyStreams() throws Exception {
     byte[] records = rawRecords(TestBatches.sample());
     ByteArrayOutputStream out = new ByteArrayOutputStream();
     out.writeBytes(snappyStream(Arrays.copyOfRange(records, 0, 100)));
@@ -171,7 +171,7 @@ class BatchReaderTest {
     "GZIP, 1f8b",
     "LZ4, 04224d18",
   })
-  void damagedStreamIsATypedError(Compression codec, String hex) {
+  void corruptStreamIsATypedError(Compression codec, String hex) {
     byte[] payload = TestBatches.bytes(TestBatches.fromHex(hex));
     assertThat(unreadable(withPayload(codec, 1, payload), MIB))
         .hasMessageContaining("records of " + payload.length + " bytes do not decompress with ");
@@ -184,7 +184,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void countMustBeThatOfTheRecords() {
+  void rejectsWrongRecordCount() {
     ByteBuffer more = copy(TestBatches.build(Compression.ZSTD, TestBatches.sample()));
     more.putInt(BatchHeader.RECORD_COUNT_OFFSET, 4);
     more.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 3);
@@ -192,7 +192,7 @@ class BatchReaderTest {
 
     ByteBuffer fewer = copy(TestBatches.build(Compression.ZSTD, TestBatches.sample()));
     fewer.putInt(BatchHeader.RECORD_COUNT_OFFSET, 2);
-    assertThat(unreadable(sealed(fewer), MIB)).hasMessageContaining("behind the last record");
+    assertThat(unreadable(sealed(fewer), MIB)).hasMessageContaining("after the last record");
 
     ByteBuffer forged = copy(TestBatches.build(Compression.ZSTD, TestBatches.sample()));
     forged.putInt(BatchHeader.RECORD_COUNT_OFFSET, Integer.MAX_VALUE);
@@ -202,7 +202,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void countAboveTheOffsetsIsRefused() {
+  void rejectsMoreRecordsThanOffsets() {
     ByteBuffer batch = copy(TestBatches.build(Compression.NONE, TestBatches.sample()));
     batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 1);
     assertThat(unreadable(sealed(batch), MIB)).hasMessageContaining("last offset delta 1");
@@ -214,10 +214,10 @@ class BatchReaderTest {
     byte[] twice =
         TestBatches.bytes(TestBatches.fromHex("0c 00 00 00 01 01 00 0c 00 00 00 01 01 00"));
     assertThat(unreadable(withPayload(Compression.NONE, 2, twice), MIB))
-        .hasMessageContaining("record 1 has offset delta 0 behind 0, last is 1");
+        .hasMessageContaining("record 1 has offset delta 0, expected 1..1");
     byte[] beyond = TestBatches.bytes(TestBatches.fromHex("0c 00 00 02 01 01 00"));
     assertThat(unreadable(withPayload(Compression.NONE, 1, beyond), MIB))
-        .hasMessageContaining("record 0 has offset delta 1 behind -1, last is 0");
+        .hasMessageContaining("record 0 has offset delta 1, expected 0..0");
   }
 
   @ParameterizedTest
@@ -234,11 +234,11 @@ class BatchReaderTest {
     "12000000010102066101, 'field of 3 bytes, 2 are left'",
     "100000000101020100, header 0 has no key",
     "0e0000000101000000, 1 bytes left over in a record",
-    "0c00000001010000, 1 bytes left over behind the last record",
-    "1e00ffffffffffffffffffff00010100, number of more than 10 bytes",
-    "160000feffffffff01010100, number 34359738367 does not fit into 32 bits",
+    "0c00000001010000, 1 bytes left over after the last record",
+    "1e00ffffffffffffffffffff00010100, varint of more than 10 bytes",
+    "160000feffffffff01010100, varint 34359738367 does not fit into 32 bits",
   })
-  void recordThatLiesAboutALengthIsRefused(String hex, String text) {
+  void rejectsInvalidFieldLength(String hex, String text) {
     byte[] payload = TestBatches.bytes(TestBatches.fromHex(hex));
     assertThat(unreadable(withPayload(Compression.NONE, 1, payload), MIB))
         .hasMessageContaining(text);
@@ -258,7 +258,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void corruptBatchDoesNotSayWhereToGoOn() {
+  void corruptBatchHasNoNextOffset() {
     ByteBuffer batch = copy(TestBatches.build(Compression.NONE, TestBatches.sample()));
     batch.put(70, (byte) (batch.get(70) ^ 1));
     InvalidBatchException e = refused(batch, MIB);
@@ -267,7 +267,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void payloadIsCutIntoItsBatches() {
+  void splitsPayloadIntoBatches() {
     ByteBuffer one = TestBatches.build(Compression.NONE, TestBatches.sample());
     ByteBuffer two = TestBatches.build(Compression.LZ4, List.of(input(5, "k", "v")));
     ByteBuffer payload = ByteBuffer.allocateDirect(1000).position(10);
@@ -278,7 +278,7 @@ class BatchReaderTest {
   }
 
   @Test
-  void whatIsNoWholeBatchEndsThePayload() {
+  void splitStopsAtIncompleteBatch() {
     ByteBuffer one = TestBatches.build(Compression.NONE, TestBatches.sample());
     int size = one.remaining();
     ByteBuffer two = ByteBuffer.allocate(2 * size).put(one.duplicate()).put(one.duplicate()).flip();

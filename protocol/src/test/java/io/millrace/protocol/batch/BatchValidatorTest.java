@@ -93,7 +93,7 @@ class BatchValidatorTest {
 
   @ParameterizedTest(name = "{0}")
   @MethodSource("forged")
-  void forgedBatchIsRefused(String name, Consumer<ByteBuffer> change, ErrorCode code, String text) {
+  void rejectsForgedBatch(String name, Consumer<ByteBuffer> change, ErrorCode code, String text) {
     ByteBuffer batch = good(Compression.NONE);
     change.accept(batch);
     InvalidBatchException e = refused(sealed(batch), MAX_BYTES);
@@ -103,13 +103,13 @@ class BatchValidatorTest {
   }
 
   @Test
-  void controlBatchOfOurOwnIsRefusedFromAClient() {
+  void rejectsControlBatch() {
     ByteBuffer batch = ControlBatch.encode(ControlType.CONF.code(), new byte[] {1});
     assertThat(refused(batch, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
   }
 
   @Test
-  void boundsThemselvesAreAccepted() throws InvalidBatchException {
+  void acceptsBoundaryValues() throws InvalidBatchException {
     ByteBuffer batch = good(Compression.NONE);
     batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, -1);
     batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, NOW + Limits.DAY_MILLIS);
@@ -121,7 +121,7 @@ class BatchValidatorTest {
   }
 
   @Test
-  void baseOffsetAndTermOfAClientMeanNothing() throws InvalidBatchException {
+  void ignoresBaseOffsetAndTerm() throws InvalidBatchException {
     ByteBuffer batch = good(Compression.NONE);
     BatchHeader.patch(batch, Long.MIN_VALUE, Integer.MIN_VALUE);
     assertThat(BatchValidator.validate(batch, MAX_BYTES, LIMITS).recordCount()).isEqualTo(3);
@@ -129,7 +129,7 @@ class BatchValidatorTest {
 
   @ParameterizedTest
   @ValueSource(ints = {-1, 1, 100, -700, Integer.MAX_VALUE, Integer.MIN_VALUE})
-  void lengthThatIsNotTheBuffersIsRefused(int more) {
+  void rejectsWrongLength(int more) {
     ByteBuffer batch = good(Compression.NONE);
     int length = batch.getInt(BatchHeader.BATCH_LENGTH_OFFSET);
     batch.putInt(
@@ -140,7 +140,7 @@ class BatchValidatorTest {
   }
 
   @Test
-  void everyTruncationAndAnyAdditionIsRefused() {
+  void rejectsTruncatedOrPaddedBatch() {
     ByteBuffer batch = good(Compression.LZ4);
     for (int size = 0; size < batch.capacity(); size++) {
       ByteBuffer cut = batch.duplicate().limit(size);
@@ -151,7 +151,7 @@ class BatchValidatorTest {
   }
 
   @Test
-  void batchOverTheTopicsLimitIsRefusedBeforeAnythingElse() {
+  void rejectsOversizedBatchFirst() {
     ByteBuffer batch = good(Compression.NONE);
     InvalidBatchException e = refused(batch, batch.remaining() - 1);
     assertThat(e.code()).isEqualTo(ErrorCode.RECORD_TOO_LARGE);

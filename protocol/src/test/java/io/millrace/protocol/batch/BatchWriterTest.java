@@ -72,7 +72,7 @@ class BatchWriterTest {
   }
 
   @Test
-  void uncompressedBatchIsTheCollectingArrayAndNoLongerTheWriters() {
+  void handsOverArrayOfUncompressedBatch() {
     byte[] buffer = new byte[5000];
     BatchWriter writer = new BatchWriter(Compression.NONE, 5000, buffer);
     writer.tryAppend(0, utf8("k"), utf8("v"), List.of());
@@ -117,7 +117,7 @@ class BatchWriterTest {
 
   @ParameterizedTest
   @EnumSource(Compression.class)
-  void recordsThatDoNotGetSmallerAreSentAsTheyAre(Compression codec) throws InvalidBatchException {
+  void leavesIncompressibleRecordsUncompressed(Compression codec) throws InvalidBatchException {
     byte[] noise = new byte[50_000];
     new Random(7).nextBytes(noise);
     List<Input> inputs = List.of(new Input(0, null, noise, List.of()));
@@ -161,16 +161,16 @@ class BatchWriterTest {
   }
 
   @Test
-  void impossibleArgumentsAreRefusedAndChangeNothing() {
+  void rejectsInvalidArguments() {
     BatchWriter writer = new BatchWriter(Compression.NONE, 1000);
     assertThatThrownBy(() -> writer.tryAppend(-2, null, null, List.of()))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("record timestamp -2 must be -1 (none) or 0 or more");
+        .hasMessageContaining("record timestamp -2 must be -1 (none) or non-negative");
     assertThat(writer.recordCount()).isZero();
     assertThat(writer.estimatedBytes()).isEqualTo(61);
     assertThatThrownBy(() -> new BatchWriter(Compression.NONE, 60))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessage("batch limit of 60 bytes is below the header's 61");
+        .hasMessage("batch limit of 60 bytes is less than the header size of 61");
     assertThatThrownBy(() -> new Header(null, null)).isInstanceOf(NullPointerException.class);
   }
 }

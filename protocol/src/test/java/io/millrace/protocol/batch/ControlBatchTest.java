@@ -23,8 +23,8 @@ class ControlBatchTest {
     assertThat(Arrays.stream(ControlType.values()).map(t -> t.code() + " " + t))
         .containsExactly(
             "1000 CONF",
-            "1001 SEGMENT_HEAD",
-            "1002 SEGMENT_FOOT",
+            "1001 SEGMENT_HEADER",
+            "1002 SEGMENT_FOOTER",
             "1003 TIME",
             "1004 LOG_START",
             "1005 CLEAN_POINT",
@@ -40,7 +40,7 @@ class ControlBatchTest {
 
   @ParameterizedTest
   @EnumSource(ControlType.class)
-  void messageComesBackAndTakesNoOffset(ControlType type) throws Exception {
+  void roundTripsMessageAndTakesNoOffset(ControlType type) throws Exception {
     RaftHeader value = RaftHeader.newBuilder().setType(7).setGroup("t-1-0").build();
     ByteBuffer batch = ControlBatch.encode(type, value);
     BatchHeader.patch(batch, 500, 9);
@@ -82,17 +82,17 @@ class ControlBatchTest {
   }
 
   @Test
-  void recordBatchIsNoControlBatch() {
+  void rejectsRecordBatch() {
     ByteBuffer batch = TestBatches.build(Compression.NONE, TestBatches.sample());
     assertThat(BatchHeader.isControl(batch, 0)).isFalse();
-    assertThat(refused(batch)).hasMessageContaining("no control batch: attributes 0x0, 3 records");
+    assertThat(refused(batch)).hasMessageContaining("not a control batch");
   }
 
   @Test
-  void otherShapesAreRefused() {
-    refused(b -> b.putInt(BatchHeader.RECORD_COUNT_OFFSET, 1), "1 records");
-    refused(b -> b.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 0), "last offset delta 0");
-    refused(b -> b.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) 0x21), "attributes 0x21");
+  void rejectsMalformedControlBatch() {
+    refused(b -> b.putInt(BatchHeader.RECORD_COUNT_OFFSET, 1), "recordCount=1");
+    refused(b -> b.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 0), "lastOffsetDelta=0");
+    refused(b -> b.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) 0x21), "attributes=33");
     refused(b -> b.put(61, (byte) 0x1A), "record length 13 is not in 0..12");
     refused(b -> b.put(62, (byte) 1), "fixed fields");
     refused(b -> b.put(63, (byte) 2), "fixed fields");

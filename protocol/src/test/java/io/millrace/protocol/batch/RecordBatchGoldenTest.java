@@ -95,7 +95,7 @@ class RecordBatchGoldenTest {
         + "28b52ffd00586c0100e888020000000a6b65792d30f00176616c7565200088020002023104043205001824"
         + "0104dc9058c208f04b5aec010000",
   })
-  void compressedBatchIsReadForEver(Compression codec, String start, String payload)
+  void readsPinnedCompressedBatches(Compression codec, String start, String payload)
       throws InvalidBatchException {
     String rest =
         "00000002 0000018bcfe56800 0000018bcfe56802 0000000000000007 0001 00000005 00000003";

@@ -44,7 +44,7 @@ class RecordBatchProperties {
     }
   }
 
-  /** The writer never passes its limit, refuses nothing that fits, and states the true size. */
+  /** The writer accepts exactly the records that fit, and reports the true size. */
   @Property(tries = 300)
   void writerFillsUpToItsLimit(
       @ForAll Compression codec,
@@ -75,9 +75,9 @@ class RecordBatchProperties {
     assertThat(BatchReader.records(batch, estimate)).isEqualTo(views(0, accepted));
   }
 
-  /** Bytes changed under a checksum that matches: records or a typed error, nothing else. */
+  /** Changed bytes with a matching checksum yield either records or a typed error. */
   @Property(tries = 3000)
-  void forgedRecordsAreReadOrRefused(
+  void forgedRecordsAreReadOrRejected(
       @ForAll Compression codec,
       @ForAll @IntRange(min = 1, max = 8) int changes,
       @ForAll long seed) {
@@ -93,7 +93,7 @@ class RecordBatchProperties {
 
   /** Random bytes as the compressed records. */
   @Property(tries = 3000)
-  void randomPayloadIsReadOrRefused(
+  void randomPayloadIsReadOrRejected(
       @ForAll Compression codec,
       @ForAll @IntRange(min = 0, max = 300) int payloadBytes,
       @ForAll @IntRange(min = 0, max = 40) int count,
@@ -103,9 +103,8 @@ class RecordBatchProperties {
     readOrRefuse(TestBatches.withPayload(codec, count, payload));
   }
 
-  /** Any bytes at all. */
   @Property(tries = 2000)
-  void randomBytesAreRefused(@ForAll @IntRange(max = 200) int size, @ForAll long seed) {
+  void randomBytesAreRejected(@ForAll @IntRange(max = 200) int size, @ForAll long seed) {
     byte[] bytes = new byte[size];
     new Random(seed).nextBytes(bytes);
     ByteBuffer batch = ByteBuffer.wrap(bytes);

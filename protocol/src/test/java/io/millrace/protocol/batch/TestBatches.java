@@ -14,7 +14,7 @@ final class TestBatches {
 
   static final int MIB = 1 << 20;
 
-  /** A record to write; what must come back. */
+  /** A record to write. */
   record Input(long timestamp, byte[] key, byte[] value, List<Header> headers) {}
 
   private TestBatches() {}
@@ -36,7 +36,7 @@ final class TestBatches {
     BatchWriter writer = new BatchWriter(codec, Integer.MAX_VALUE);
     for (Input in : inputs) {
       if (!writer.tryAppend(in.timestamp, in.key, in.value, in.headers)) {
-        throw new AssertionError("no room");
+        throw new AssertionError("the batch is full");
       }
     }
     return writer.build(producerId, epoch, sequence);
@@ -50,7 +50,7 @@ final class TestBatches {
         input(999, "k", null, new Header("ä", null), new Header("", new byte[0])));
   }
 
-  /** What the inputs must read back as. */
+  /** Returns the records that a reader should decode from the inputs. */
   static List<RecordView> views(long baseOffset, List<Input> inputs) {
     List<RecordView> views = new ArrayList<>();
     for (Input in : inputs) {
@@ -60,7 +60,7 @@ final class TestBatches {
     return views;
   }
 
-  /** Inputs of a seed: any bytes, null keys and values, headers, compressible or not. */
+  /** Generates records with random keys, values and headers, including nulls. */
   static List<Input> random(Random random, int count, int maxValueBytes) {
     boolean compressible = random.nextBoolean();
     List<Input> inputs = new ArrayList<>();
@@ -97,7 +97,7 @@ final class TestBatches {
     return bytes;
   }
 
-  /** Gives a changed batch a checksum that matches, and the length that it has. */
+  /** Fixes the length and checksum of a modified batch. */
   static ByteBuffer sealed(ByteBuffer batch) {
     batch.putInt(BatchHeader.BATCH_LENGTH_OFFSET, batch.remaining() - BatchHeader.LOG_OVERHEAD);
     int covered = batch.remaining() - BatchHeader.ATTRIBUTES_OFFSET;

@@ -11,10 +11,7 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * The example on the page about the files is what the command prints. After a change run this test
- * with {@code -Dmillrace.write.reference=true}, which writes it into the page.
- */
+/** Keeps the example in reading-files.md current. Regenerate it with {@code -Dmillrace.write.reference=true}. */
 class AnnotatedExampleTest {
   private static final Path PAGE = Path.of("..", "docs", "inside", "reading-files.md");
   private static final Pattern EXAMPLE =
@@ -23,7 +20,7 @@ class AnnotatedExampleTest {
   @TempDir private Path home;
 
   @Test
-  void thePageShowsWhatIsPrinted() throws IOException {
+  void documentedExampleMatchesOutput() throws IOException {
     Path log = home.resolve(StoredLog.TOPIC + "-0");
     StoredLog.writeTiny(log);
     String printed =

@@ -52,7 +52,7 @@ class BatchAnnotatorTest {
   }
 
   @Test
-  void fieldsSayWhatTheyMean() throws InvalidBatchException {
+  void describesFieldValues() throws InvalidBatchException {
     List<Field> fields = BatchAnnotator.annotate(batch(Compression.NONE), 0);
     assertThat(named(fields, "producerId"))
         .isEqualTo(new Field(0, "43", 8, "0000000000000007", "producerId", "7"));
@@ -69,7 +69,7 @@ class BatchAnnotatorTest {
   }
 
   @Test
-  void bytesArePrintedWithoutHarm() {
+  void escapesUnprintableBytes() {
     assertThat(PrintableBytes.format(null, 10)).isEqualTo("null");
     assertThat(PrintableBytes.format(bytes("a'b\\\n\r\t\u001b[2J"), 20))
         .isEqualTo("'a\\'b\\\\\\n\\r\\t\\u001b[2J'");

@@ -208,7 +208,7 @@ class LogCommandTest {
   }
 
   @Test
-  void verifyOfAWholeLogIsOk() throws IOException {
+  void verifyAcceptsIntactLog() throws IOException {
     StoredLog.writeMany(log, 40, 2048);
     Map<Path, State> before = files(log);
 
@@ -230,7 +230,7 @@ class LogCommandTest {
   }
 
   @Test
-  void damageIsNamedAndEndsWithExitCodeOne() throws IOException {
+  void reportsCorruptionWithExitCodeOne() throws IOException {
     StoredLog.writeMany(log, 40, 2048);
     Path file = segment(log, 1);
     flip(file, 400);
@@ -251,7 +251,7 @@ class LogCommandTest {
   }
 
   @Test
-  void votesAreListedAndCompared() throws IOException {
+  void dumpsAndVerifiesHardState() throws IOException {
     Path data = home.resolve("data");
     BrokerStorage.format(new LocalDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
@@ -271,7 +271,7 @@ class LogCommandTest {
   }
 
   @Test
-  void aNewerFormatIsRefusedWithOneLine() throws Exception {
+  void rejectsNewerFormat() throws Exception {
     StoredLog.writeTiny(log);
     Path file = segment(log, 0);
     byte[] content = Files.readAllBytes(file);
@@ -294,7 +294,7 @@ class LogCommandTest {
   }
 
   @Test
-  void whatIsNothingOfABrokerIsRefused() throws IOException {
+  void rejectsUnrelatedFiles() throws IOException {
     Path notes = Files.writeString(home.resolve("notes.txt"), "hello");
     TestTerminal.Finished refused = run("log", "dump", notes.toString());
     assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);

@@ -6,7 +6,7 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 
-/** Makes a segment one of the next format version. */
+/** Raises the format version in a segment's header. */
 final class NewerSegmentHeader {
   private NewerSegmentHeader() {}
 

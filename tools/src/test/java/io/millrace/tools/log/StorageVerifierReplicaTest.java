@@ -89,7 +89,7 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void checkpointsOfThisLogAreFine() throws IOException {
+  void acceptsMatchingCheckpoints() throws IOException {
     checkpoint(5, 1);
     checkpoint(10, 4);
     StorageVerifier.Report report = verify();
@@ -99,19 +99,19 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void aCheckpointBeyondTheLogIsDamage() throws IOException {
+  void reportsCheckpointBeyondLog() throws IOException {
     checkpoint(11, 4);
     finds(Severity.CORRUPTION, "the checkpoint at entry 11 is beyond the last entry, 10");
   }
 
   @Test
-  void aCheckpointOfAnotherTermIsDamage() throws IOException {
+  void reportsCheckpointWithWrongTerm() throws IOException {
     checkpoint(5, 4);
     finds(Severity.CORRUPTION, "the checkpoint at entry 5 has term 4, expected 1");
   }
 
   @Test
-  void aDamagedCheckpointIsNamed() throws IOException {
+  void reportsCorruptCheckpoint() throws IOException {
     checkpoint(5, 1);
     try (var file = new RandomAccessFile(directory.resolve("checkpoint.0").toFile(), "rw")) {
       file.seek(17);
@@ -126,7 +126,7 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void aCheckpointOfANewerVersionIsRefused() throws IOException {
+  void reportsNewerCheckpointFormat() throws IOException {
     checkpoint(5, 1);
     try (var file = new RandomAccessFile(directory.resolve("checkpoint.0").toFile(), "rw")) {
       byte[] start = {'M', 'R', 'C', 'P', 0, 2};
@@ -142,7 +142,7 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void aLogWithoutItsBeginNeedsACheckpoint() throws IOException {
+  void deletedPrefixRequiresCheckpoint() throws IOException {
     try (PartitionLog log = open()) {
       log.reset(20, 12);
       log.append(List.of(new BatchEntry(20, 5, TestBatches.records(1, 100, 1, 1))));
@@ -155,7 +155,7 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void theVotesKnowWhatWasSynced() throws IOException {
+  void checksRecoveryPointInHardState() throws IOException {
     Path raft = data.resolve("raft");
     try (HardStateStore votes = HardStateStore.open(disk, raft, TestExecutors.of(1))) {
       votes.saveRecoveryPoints(Map.of(ReplicaId.groupName(TOPIC, 0), new RecoveryPoint(10, 1, 0)));
@@ -168,7 +168,7 @@ class StorageVerifierReplicaTest {
   }
 
   @Test
-  void votesFilesAreComparedAndLookedAtAgainWhileTheyDiffer() throws IOException {
+  void retriesWhileHardStateFilesDiffer() throws IOException {
     Path raft = data.resolve("raft");
     Path b = raft.resolve(HardStateStore.FILE_B);
     byte[] before = Files.readAllBytes(b);
@@ -191,7 +191,7 @@ class StorageVerifierReplicaTest {
     report =
         new StorageVerifier(disk, Throttler.NONE, () -> Files.write(b, after))
             .verifyHardState(raft);
-    assertThat(report.problems()).as("the second write came").isEmpty();
+    assertThat(report.problems()).as("after the second write").isEmpty();
 
     byte[] newer = after.clone();
     newer[5] = 2;

@@ -10,11 +10,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/**
- * Logs in any state that operations and crashes bring about are whole for whoever looks at them
- * from outside, open and closed: no check is stricter than what the log really keeps. After a crash
- * an index may lack entries until it is used, which is no more than a warning.
- */
+/** Checks that the verifier has no false positives. After a crash, a stale index may cause a warning. */
 class StorageVerifierSimulationTest {
 
   private static final int SEEDS = Integer.getInteger("millrace.verifierSeeds", 40);
@@ -23,7 +19,7 @@ class StorageVerifierSimulationTest {
   @ParameterizedTest
   @EnumSource(FsyncPolicy.class)
   @Timeout(300)
-  void noStateOfALogLooksDamaged(FsyncPolicy fsync) throws IOException {
+  void reportsNoCorruptionInAnyReachableState(FsyncPolicy fsync) throws IOException {
     for (int seed = 1; seed <= SEEDS; seed++) {
       LogScript script = new LogScript(seed, fsync, 4096);
       script.open();

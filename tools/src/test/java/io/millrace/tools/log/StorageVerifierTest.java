@@ -37,7 +37,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void whatWasWrittenIsWhole() throws IOException {
+  void acceptsIntactLog() throws IOException {
     Map<Path, ByteBuffer> before = disk.allContent();
     StorageVerifier.Report report = verifyAll();
     assertThat(report.problems()).isEmpty();
@@ -57,7 +57,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void damageInTheFooterIsFound() throws IOException {
+  void reportsCorruptFooter() throws IOException {
     List<StoredBatch> batches = batches(closed());
     StoredBatch footer = batches.get(batches.size() - 1);
     disk.flip(closed(), footer.position() + 100, 1);
@@ -72,7 +72,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aDamagedIndexIsAWarning() throws IOException {
+  void corruptIndexIsWarning() throws IOException {
     disk.flip(indexOf(closed()), IndexFile.ENTRIES_OFFSET + IndexEntry.BYTES + 3, 1);
     StorageVerifier.Report report = verifyAll();
     assertThat(report.hasErrors()).isFalse();
@@ -91,9 +91,9 @@ class StorageVerifierTest extends SegmentFixture {
         .satisfies(text -> assertThat(text).contains("the header does not match the segment"));
   }
 
-  /** Entries with right checksums that are not those of the log. */
+  /** The index entry has a valid checksum but wrong content. */
   @Test
-  void anIndexOfOtherEntriesIsAWarningWhereTheFooterSpeaksForTheLog() throws IOException {
+  void conflictingIndexIsWarningIfFooterMatches() throws IOException {
     byte[] content = disk.content(indexOf(closed())).clone();
     ByteBuffer index = ByteBuffer.wrap(content);
     int at = IndexFile.ENTRIES_OFFSET + 2 * IndexEntry.BYTES;
@@ -119,7 +119,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aNewestSegmentThatEndsInsideABatchIsNoDamageUnlessItWasSynced() throws IOException {
+  void tornTailIsWarningUnlessSynced() throws IOException {
     byte[] content = disk.content(newest());
     byte[] more = Arrays.copyOf(content, content.length + 40);
     System.arraycopy(content, content.length - 250, more, content.length, 40);
@@ -142,14 +142,14 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aClosedSegmentCutShortIsDamage() throws IOException {
+  void reportsTruncatedClosedSegment() throws IOException {
     byte[] content = disk.content(closed());
     replace(closed(), Arrays.copyOf(content, content.length - 300));
     assertThat(verifyAll().hasErrors()).isTrue();
   }
 
   @Test
-  void aMissingSegmentIsAGap() throws IOException {
+  void reportsMissingSegment() throws IOException {
     long first = SegmentName.parse(closed()).firstIndex();
     long next = SegmentName.parse(segments.get(2)).firstIndex();
     disk.lose(closed());
@@ -161,7 +161,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aSegmentUnderAnotherNameIsFound() throws IOException {
+  void reportsRenamedSegment() throws IOException {
     SegmentName right = SegmentName.parse(newest());
     Path wrong = new SegmentName(right.baseOffset(), right.firstIndex() + 1).log(DIRECTORY);
     byte[] content = disk.content(newest());
@@ -172,7 +172,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aSegmentOfAnotherLogIsFound() throws IOException {
+  void reportsForeignSegment() throws IOException {
     LogIdentity other = new LogIdentity("cluster-1", LogScript.IDENTITY.topicId(), 9);
     SegmentName name = SegmentName.parse(newest());
     ByteBuffer head = new SegmentHeader(other, name, -1).encode();
@@ -184,7 +184,7 @@ class StorageVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aNewerVersionIsRefusedAndNothingIsModified() throws Exception {
+  void reportsNewerFormat() throws Exception {
     byte[] content = disk.content(closed()).clone();
     int headBytes = (int) BatchHeader.sizeInBytes(ByteBuffer.wrap(content), 0);
     ByteBuffer batch = ByteBuffer.wrap(content, 0, headBytes).slice();
@@ -207,9 +207,8 @@ class StorageVerifierTest extends SegmentFixture {
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
-  /** A write that goes on between two retries. */
   @Test
-  void aBatchThatIsBeingWrittenIsWaitedFor() throws IOException {
+  void retriesWhileBatchIsBeingWritten() throws IOException {
     byte[] whole = disk.content(newest()).clone();
     int last = (int) batches(newest()).get(batches(newest()).size() - 1).position();
     int[] sizes = {last + 13, last + 80, whole.length - 1, whole.length};

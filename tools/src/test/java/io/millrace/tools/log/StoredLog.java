@@ -23,7 +23,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
 
-/** Writes logs as a broker does, with contents that a test can name. */
+/** Writes logs with known content. */
 final class StoredLog implements AutoCloseable, LogListener {
   static final UUID TOPIC = UUID.fromString("6ba7b810-9dad-11d1-80b4-00c04fd430c8");
   static final long TIME = 1_800_000_000_000L;

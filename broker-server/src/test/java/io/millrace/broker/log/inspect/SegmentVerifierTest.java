@@ -16,12 +16,11 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a look from outside finds in segments that are whole, damaged, or being written. */
 @Timeout(120)
 class SegmentVerifierTest extends SegmentFixture {
 
   @Test
-  void theWalkShowsEveryBatchWithItsPlace() throws IOException {
+  void readerReturnsEveryBatchWithPosition() throws IOException {
     List<StoredBatch> batches = batches(closed());
     assertThat(batches.get(0).kind()).isEqualTo(StoredBatch.Kind.HEADER);
     assertThat(batches.get(batches.size() - 1).kind()).isEqualTo(StoredBatch.Kind.FOOTER);
@@ -41,7 +40,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aWalkBeginsWhereItIsAsked() throws IOException {
+  void readerSeeksByIndexAndOffset() throws IOException {
     long wanted = SegmentName.parse(closed()).firstIndex() + 9;
 
     try (SegmentReader reader = SegmentReader.open(disk, closed(), Throttler.NONE)) {
@@ -68,10 +67,7 @@ class SegmentVerifierTest extends SegmentFixture {
     }
   }
 
-  /**
-   * The promise of a salvage: whatever single byte is changed, with and without the index, the
-   * change is found, and no range that is called valid holds it.
-   */
+  /** Repair keeps valid ranges, so they must never contain a changed byte. */
   @Test
   void everyChangedByteIsFoundAndInNoValidRange() throws IOException {
     for (Path segment : List.of(closed(), newest())) {
@@ -79,7 +75,7 @@ class SegmentVerifierTest extends SegmentFixture {
       byte[] index = disk.content(indexOf(segment)).clone();
       for (boolean withIndex : new boolean[] {true, false}) {
         if (!withIndex && segment.equals(newest())) {
-          continue; // Without footer and index nothing speaks for the terms.
+          continue; // Without footer and index, no checksum covers the terms.
         }
         for (int at = 0; at < whole.length; at++) {
           byte[] changed = whole.clone();
@@ -105,7 +101,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aChangedPayloadCostsOneEntry() throws IOException {
+  void corruptPayloadInvalidatesOneEntry() throws IOException {
     StoredBatch victim = batches(closed()).get(4);
     disk.flip(closed(), victim.position() + 70, 2);
     SegmentReport report = verify(closed());
@@ -123,12 +119,12 @@ class SegmentVerifierTest extends SegmentFixture {
     assertThat(report.valid().get(0).endPosition()).isEqualTo(victim.position());
     assertThat(report.valid().get(1).firstIndex()).isEqualTo(victim.index() + 1);
     assertThat(report.valid().get(1).position()).isEqualTo(victim.end());
-    assertThat(report.footer()).as("the footer is believed all the same").isNotNull();
+    assertThat(report.footer()).as("the footer is still valid").isNotNull();
     assertThat(report.indexProblem()).isNull();
   }
 
   @Test
-  void behindAWrongLengthTheIndexShowsTheWay() throws IOException {
+  void resumesThroughIndexAfterCorruptLength() throws IOException {
     StoredBatch victim = batches(closed()).get(3);
     disk.flip(closed(), victim.position() + BatchHeader.BATCH_LENGTH_OFFSET + 2, 0);
     SegmentReport report = verify(closed());
@@ -145,7 +141,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aTermThatFallsIsFound() throws IOException {
+  void detectsDecreasingTerm() throws IOException {
     List<StoredBatch> batches = batches(closed());
     int inItsTerm = 3;
     while (batches.get(inItsTerm).term() != batches.get(inItsTerm - 1).term()) {
@@ -168,7 +164,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aBlockOfZerosIsStrictlyBounded() throws IOException {
+  void resumesAfterZeroedBlock() throws IOException {
     List<StoredBatch> batches = batches(closed());
     byte[] content = disk.content(closed()).clone();
     int from = (int) batches.get(2).position() + 10;
@@ -182,7 +178,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void aFooterThatSumsUpSomethingElseIsFound() throws IOException {
+  void detectsWrongFooterTotals() throws IOException {
     SegmentReport whole = verify(closed());
     SegmentFooter footer = whole.footer();
     SegmentFooter wrong =
@@ -206,7 +202,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void whatIsNoSegmentIsRefused() {
+  void rejectsFileThatIsNotSegment() {
     Path path = DIRECTORY.resolve("notes.log");
     disk.put(path, "no segment at all, but long enough to hold the header of a batch".getBytes());
     assertThatThrownBy(() -> verify(path))
@@ -215,7 +211,7 @@ class SegmentVerifierTest extends SegmentFixture {
   }
 
   @Test
-  void everyByteIsReadAtThePaceAndInBoundedPieces() throws IOException {
+  void throttlesReadsInBoundedChunks() throws IOException {
     long[] asked = new long[2];
     Throttler throttler =
         bytes -> {

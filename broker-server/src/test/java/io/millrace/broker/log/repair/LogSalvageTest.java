@@ -28,7 +28,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What is kept of a damaged log, and that nothing of the rest is destroyed. */
 @Timeout(60)
 class LogSalvageTest {
 
@@ -86,13 +85,13 @@ class LogSalvageTest {
   }
 
   @Test
-  void aWholeLogKeepsEverything() throws IOException {
+  void keepsIntactLog() throws IOException {
     assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).isNull();
     assertKeeps(ENTRIES);
   }
 
   @Test
-  void fromTheFirstDamagedSegmentOnAllIsSetAside() throws IOException {
+  void quarantinesFromFirstCorruptSegment() throws IOException {
     List<Path> segments = segments();
     Path corrupt = segments.get(2);
     long first = SegmentName.parse(corrupt).firstIndex();
@@ -132,7 +131,7 @@ class LogSalvageTest {
   }
 
   @Test
-  void aTornLastSegmentGoesAsAWhole() throws IOException {
+  void quarantinesTornLastSegment() throws IOException {
     Path last = segments().get(segments().size() - 1);
     disk.flip(last, disk.content(last).length - 5, 1);
     assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
@@ -140,9 +139,9 @@ class LogSalvageTest {
     assertKeeps(SegmentName.parse(last).firstIndex() - 1);
   }
 
-  /** What it can read there may be in the page cache only, and no later fsync tells. */
+  /** Such entries may exist only in the page cache. */
   @Test
-  void whatAFailedFsyncCoveredIsNotKept() throws IOException {
+  void discardsEntriesAfterFailedFsync() throws IOException {
     long synced;
     try (PartitionLog log = open()) {
       synced = log.recoveryPoint().index();
@@ -164,9 +163,9 @@ class LogSalvageTest {
     assertKeeps(first - 1);
   }
 
-  /** The note of it could not be written, and the owner knows. */
+  /** The failure flag may not have reached the index. */
   @Test
-  void whatTheOwnerKnowsToBeInDoubtIsNotKept() throws IOException {
+  void discardsEntriesAfterFsyncFailureReportedByCaller() throws IOException {
     List<Path> segments = segments();
     long first = SegmentName.parse(segments.get(2)).firstIndex();
     LogSalvage.Result result = salvage().run(first + 1);
@@ -176,7 +175,7 @@ class LogSalvageTest {
   }
 
   @Test
-  void entriesThatNobodyElseHasAreSetAsideFromTheirSegmentOn() throws IOException {
+  void quarantinesFromGivenIndex() throws IOException {
     List<Path> segments = segments();
     long first = SegmentName.parse(segments.get(3)).firstIndex();
     assertThat(salvage().quarantineFrom(first + 1)).hasSize(segments.size() - 3);
@@ -184,7 +183,7 @@ class LogSalvageTest {
   }
 
   @Test
-  void anotherLogIsRefusedAndLeftAlone() {
+  void rejectsForeignLogUnchanged() {
     Map<Path, ByteBuffer> before = disk.allContent();
     LogIdentity other =
         new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
@@ -196,9 +195,8 @@ class LogSalvageTest {
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
-  /** Killed before every single operation, it can be used again and comes to the same end. */
   @Test
-  void aCrashOnTheWayCostsNothing() throws IOException {
+  void canBeRepeatedAfterCrashAtEveryOperation() throws IOException {
     Path corrupt = segments().get(2);
     long first = SegmentName.parse(corrupt).firstIndex();
     for (int operations = 1; ; operations++) {

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A damaged segment becomes what it was, byte for byte, whatever of it was damaged. */
+/** Checks that repair restores a segment byte for byte. */
 @Timeout(120)
 class SegmentRepairTest {
 
@@ -103,7 +103,7 @@ class SegmentRepairTest {
       try {
         found = repair.plan(firstOf(victim) + 2);
       } catch (LogFormatException e) {
-        // A head that names another log or version, with its checksum right, cannot come of a flip.
+        // A bit flip cannot produce a valid header of another log or version.
         throw new AssertionError("byte " + at, e);
       }
       assertThat(found.isIntact()).as("byte %d is noticed", at).isFalse();
@@ -115,7 +115,7 @@ class SegmentRepairTest {
       assertThat(wrong).as("byte %d", at).isNull();
       byte[] now = disk.content(victim);
       if (found.report().footer() == null) {
-        // Its footer is written again by the next start.
+        // Recovery rewrites the footer.
         assertThat(pristine.get(victim)).as("byte %d", at).startsWith(now);
       } else {
         assertThat(now).as("byte %d", at).isEqualTo(pristine.get(victim));
@@ -127,14 +127,14 @@ class SegmentRepairTest {
                   path.toString().contains("aside-")
                       && path.getFileName().equals(victim.getFileName()));
     }
-    assertThat(asked).as("entries came from elsewhere").isGreaterThan(size / 2);
+    assertThat(asked).as("entries fetched").isGreaterThan(size / 2);
     try (PartitionLog log = open(new RecoveryHint(0, null, false))) {
       assertThat(log.lastIndex()).isEqualTo(ENTRIES);
     }
     assertThat(disk.content(victim)).isEqualTo(pristine.get(victim));
   }
 
-  /** Of the newest one only what stands in front of a readable batch can be told. */
+  /** In the active segment, only corruption before a valid batch can be repaired. */
   @Test
   void everyByteOfTheNewestSegment() throws Exception {
     Path victim = segments.get(segments.size() - 1);
@@ -163,9 +163,9 @@ class SegmentRepairTest {
     assertThat(repaired).isGreaterThan(whole.length / 3);
   }
 
-  /** All files but the newest, alone and together with those behind. */
+  /** Deletes each closed segment, alone and together with later ones. */
   @Test
-  void aMissingSegment() throws Exception {
+  void restoresMissingSegments() throws Exception {
     for (int at = 0; at < segments.size() - 1; at++) {
       for (int count = 1; at + count < segments.size(); count++) {
         restore();
@@ -201,9 +201,9 @@ class SegmentRepairTest {
     }
   }
 
-  /** Of a log that begins late, which is told where it began by somebody who has more. */
+  /** Another replica supplies the start of the log. */
   @Test
-  void theFirstSegmentsOfATrimmedLog() throws Exception {
+  void restoresMissingPrefix() throws Exception {
     disk.lose(segments.get(0));
     disk.lose(segments.get(1));
     SegmentName begin = SegmentName.parse(segments.get(1));
@@ -220,9 +220,9 @@ class SegmentRepairTest {
     }
   }
 
-  /** Killed while a file that is gone was written: half of one never takes its place. */
+  /** A partly written file must never be installed. */
   @Test
-  void whatIsNotVerifiedIsDeletedByTheNextAttempt() throws Exception {
+  void deletesUnverifiedFile() throws Exception {
     Path victim = segments.get(1);
     disk.lose(victim);
     SegmentRepair repair = repair();
@@ -247,9 +247,9 @@ class SegmentRepairTest {
     assertThat(disk.exists(half)).isFalse();
   }
 
-  /** The end of a damaged segment is where its footer says, not where the next file begins. */
+  /** The footer determines where the corrupt segment ends. */
   @Test
-  void aDamagedSegmentBeforeAMissingOne() throws Exception {
+  void repairsCorruptSegmentBeforeMissingOne() throws Exception {
     Path victim = segments.get(1);
     disk.flip(victim, pristine.get(victim).length / 2, 3);
     disk.lose(segments.get(2));
@@ -262,9 +262,8 @@ class SegmentRepairTest {
     }
   }
 
-  /** Entries of another log, or in another order, never take the place of the old ones. */
   @Test
-  void whatIsNotTheSameIsRefusedAndNothingChanged() throws Exception {
+  void rejectsEntriesThatDifferFromOriginal() throws Exception {
     Path victim = segments.get(1);
     disk.flip(victim, pristine.get(victim).length / 2, 3);
     Map<Path, ByteBuffer> before = disk.allContent();
@@ -275,7 +274,7 @@ class SegmentRepairTest {
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
-  /** As long as the right one, with records of somebody else. */
+  /** Creates a batch of the same size with different records. */
   private ByteBuffer other(long index) {
     ByteBuffer right = entry(index);
     ByteBuffer other =
@@ -291,7 +290,7 @@ class SegmentRepairTest {
   }
 
   @Test
-  void theLogOfSomebodyElseIsLeftAlone() {
+  void leavesForeignLogUnchanged() {
     LogIdentity other =
         new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
     SegmentRepair repair =
@@ -299,9 +298,8 @@ class SegmentRepairTest {
     assertThatThrownBy(() -> repair.plan(1)).isInstanceOf(LogFormatException.class);
   }
 
-  /** What is readable of a damaged log is what was written, and the rest is named. */
   @Test
-  void aDamagedLogGivesAllButItsGaps() throws IOException {
+  void corruptLogServesEverythingOutsideGaps() throws IOException {
     disk.flip(segments.get(1), pristine.get(segments.get(1)).length / 2, 3);
     try (CorruptLog log =
         CorruptLog.scan(
