@@ -463,7 +463,7 @@ class CommandsIT {
         .contains("broker-2/data/topics/" + id + "-1");
     assertThat(cluster.fail("log", "dump", "sizes/7")).contains("has no partition 7; its 2");
     assertThat(cluster.fail("log", "dump", "sizes/0", "--broker", "9"))
-        .contains("broker 9 has no replica of sizes/0", "those that should have one: ");
+        .contains("Broker 9 has no replica of sizes/0", "it is assigned to ");
   }
 
   private static long bytesOnDisk(String topicId, JsonObject replica) throws IOException {

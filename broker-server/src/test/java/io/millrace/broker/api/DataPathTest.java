@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.ParameterizedTest;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -583,4 +585,19 @@ private NettyServer server;
     assertThat(byTime.getResults(0).getOffset()).isZero();
     assertThat(byTime.getResults(0).getTimestamp()).isEqualTo(1_700_000_000_000L);
   }
+
+@ParameterizedTest
+@EnumSource(Compression.class)
+void rejectsMalformedRecordsWithValidChecksum(Compression codec) throws Exception {
+BatchWriter writer = new BatchWriter(codec, 4096);
+writer.tryAppend(1_700_000_000_000L, null, new byte[1000], List.of());
+ByteBuffer batch = writer.build(-1, (short) -1, -1);
+assertThat(produce(batch).hasError()).isFalse();
+
+batch.putInt(BatchHeader.RECORD_COUNT_OFFSET, 2).putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 1);
+BatchWriter.restamp(batch, -1, (short) -1, -1);
+
+assertThat(ErrorCode.of(produce(batch).getError().getCode())).isEqualTo(ErrorCode.INVALID_BATCH);
+assertThat(log.logEndOffset()).isEqualTo(1);
+}
 }

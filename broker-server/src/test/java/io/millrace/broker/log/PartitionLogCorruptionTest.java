@@ -489,4 +489,12 @@ class PartitionLogCorruptionTest {
     assertThat(again.termAt(1000)).isEqualTo(126);
     assertThat(again.read(3)).isNotNull();
   }
+
+/** The checksum does not cover the term, so only the recovery point's CRC chain reveals this. */
+@Test
+void changedTermAtRecoveryPointIsCorruptionAfterPowerLoss() throws IOException {
+int synced = halfSynced();
+disk.flip(lastFile(".log"), synced - 200 + BatchHeader.PARTITION_LEADER_EPOCH_OFFSET + 3, 4);
+assertDamaged(hint(0, POWER_CUT), 5);
+}
 }

@@ -47,7 +47,7 @@ class BatchReaderTest {
     assertThat(batch.remaining()).isLessThan(MIB);
 
     InvalidBatchException e = unreadable(batch, MIB);
-    assertThat(e).hasMessageContaining("(" + codec + "exceed the limit of 1048576 bytes after");
+    assertThat(e).hasMessageContaining("exceed the limit of 1048576 bytes after");
     assertThat(e.nextOffset()).isEqualTo(42);
 
     int exact = TestBatches.build(Compression.NONE, BOMB).remaining() - BatchHeader.SIZE;
@@ -174,7 +174,7 @@ class BatchReaderTest {
   void corruptStreamIsATypedError(Compression codec, String hex) {
     byte[] payload = TestBatches.bytes(TestBatches.fromHex(hex));
     assertThat(unreadable(withPayload(codec, 1, payload), MIB))
-        .hasMessageContaining("records of " + payload.length + " bytes do not decompress with ");
+        .hasMessageContaining("invalid " + codec + " data");
   }
 
   @ParameterizedTest
