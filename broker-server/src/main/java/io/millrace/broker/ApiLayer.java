@@ -3,6 +3,7 @@ package io.millrace.broker;
 import io.millrace.broker.admin.ReplicaAdmin;
 import io.millrace.broker.admin.StatusReport;
 import io.millrace.broker.api.AdminApis;
+import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.DeleteRecordsHandler;
 import io.millrace.broker.api.FetchHandler;
@@ -19,6 +20,7 @@ import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.net.NettyServer;
@@ -80,7 +82,9 @@ final class ApiLayer {
 
   private void addDataRoutes() {
     PartitionLookup local = partitions.local;
-    routes.add(ApiKind.PRODUCE, new ProduceHandler(local, context.timer, LIMITS));
+    ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
+    DecompressionQueue decompression = new DecompressionQueue(context.decompressionPool, queued);
+    routes.add(ApiKind.PRODUCE, new ProduceHandler(local, decompression, context.timer, LIMITS));
     routes.add(ApiKind.FETCH, new FetchHandler(partitions.fetches, local));
     routes.add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(local, context.readPool, LIMITS));
     routes.add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(local, context.timer, LIMITS));

@@ -1,6 +1,5 @@
 package io.millrace.broker;
 
-import io.netty.util.HashedWheelTimer;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
@@ -10,7 +9,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.security.PeerCredentials;
-import io.netty.util.Timer;
+import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
 import java.util.concurrent.ExecutorService;
 
@@ -18,6 +17,9 @@ import java.util.concurrent.ExecutorService;
 final class BrokerContext {
 
   private static final int MAX_TIMER_TICK_MILLIS = 200;
+
+  /** One decompression needs up to 48 MiB, so together they use less than a fifth of the heap. */
+  private static final long HEAP_PER_DECOMPRESSION_THREAD = 256 << 20;
 
   final BrokerConfig config;
   final PeerCredentials credentials;
@@ -41,6 +43,9 @@ final class BrokerContext {
 
   /** Runs operator commands, which wait for other brokers. */
   final ExecutorService adminPool;
+
+  /** Validates compressed batches. */
+  final ExecutorService decompressionPool;
 
   BrokerContext(
       BrokerConfig config,
@@ -72,12 +77,17 @@ final class BrokerContext {
     readPool = executors.newPool("readers", 4);
     diskPool = executors.newPool("disk", 2);
     adminPool = executors.newPool("admin", 8);
+    Runtime runtime = Runtime.getRuntime();
+    long affordable = Math.max(1, runtime.maxMemory() / HEAP_PER_DECOMPRESSION_THREAD);
+    decompressionPool =
+        executors.newPool("decompress", (int) Math.min(affordable, runtime.availableProcessors()));
   }
 
   void stopThreads() {
     readPool.shutdownNow();
     diskPool.shutdownNow();
     adminPool.shutdownNow();
+    decompressionPool.shutdownNow();
     scheduler.close();
     timer.stop();
   }

@@ -37,7 +37,10 @@ import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Three brokers on simulated disks with one partition. Tracks acknowledged records. Not thread-safe. */
+/**
+ * Three brokers on simulated disks with one partition. Tracks acknowledged records. Not
+ * thread-safe.
+ */
 abstract class DiskFaultCluster {
 
   static final String TOPIC = "ledger";
@@ -99,7 +102,6 @@ abstract class DiskFaultCluster {
     }
   }
 
-
   MillraceClient connect() {
     return MillraceClient.connect(
         ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
@@ -107,7 +109,7 @@ abstract class DiskFaultCluster {
 
   void produce(int count) throws Exception {
     List<String> values = new ArrayList<>();
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer =
             client.producer(
@@ -118,12 +120,12 @@ abstract class DiskFaultCluster {
       for (int i = 0; i < count; i++) {
         String value = "record " + sent++ + " " + "x".repeat(random.nextInt(2000));
         values.add(value);
-        receipts.add(
+        acks.add(
             producer.send(ProducerRecord.of(TOPIC, null, value.getBytes(StandardCharsets.UTF_8))));
       }
       for (int i = 0; i < count; i++) {
-        RecordMetadata receipt = receipts.get(i).get(60, TimeUnit.SECONDS);
-        acknowledged.put(receipt.offset(), values.get(i));
+        RecordMetadata ack = acks.get(i).get(60, TimeUnit.SECONDS);
+        acknowledged.put(ack.offset(), values.get(i));
       }
     }
   }
@@ -162,7 +164,9 @@ abstract class DiskFaultCluster {
   void awaitAllOk() {
     for (int id : cluster.ids()) {
       await(
-          id, "healthy replica", r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
+          id,
+          "healthy replica",
+          r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLeader() != 0);
     }
   }
 
@@ -183,7 +187,7 @@ abstract class DiskFaultCluster {
         .toList();
   }
 
-  List<Path> asideFiles(int broker) {
+  List<Path> quarantinedFiles(int broker) {
     Path replica = replicaDirectory(broker);
     return disks.get(broker).allContent().keySet().stream()
         .filter(path -> path.startsWith(replica) && path.toString().contains("aside-"))

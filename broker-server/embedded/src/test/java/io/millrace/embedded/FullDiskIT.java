@@ -76,7 +76,7 @@ class FullDiskIT {
 
   @Test
   void rejectsRecordsBeforeDiskFillsAndResumesAfterTopicDeletion() throws Exception {
-    int acknowledged = produceUntilRefused(TOPIC);
+    int acknowledged = produceUntilRejected(TOPIC);
     assertThat(acknowledged).isGreaterThan(100);
     for (SimulatedDisk disk : disks.values()) {
       assertThat(disk.usableBytes(directory)).as("free space").isPositive();
@@ -87,7 +87,7 @@ class FullDiskIT {
     try (MillraceClient client = connect()) {
       client.admin().deleteTopic(TOPIC).get(30, TimeUnit.SECONDS);
     }
-    cluster.await("room", WAIT_MILLIS, () -> tryCreate("after"));
+    cluster.await("free space", WAIT_MILLIS, () -> tryCreate("after"));
     assertThat(produce("after", 20)).isEqualTo(20);
   }
 
@@ -97,7 +97,7 @@ class FullDiskIT {
     produce(TOPIC, 50);
     long reserve = reserveBytes(1);
     disks.values().forEach(FullDiskIT::fill);
-    cluster.await("notice", WAIT_MILLIS, () -> refusedWithDiskFull());
+    cluster.await("notice", WAIT_MILLIS, () -> rejectedWithDiskFull());
     assertStored(50, read(TOPIC));
 
     // A broker starts, and a leader is elected, on a disk without a free byte.
@@ -125,7 +125,9 @@ class FullDiskIT {
     }
   }
 
-  /** No fsync failed, so earlier writes must not be truncated. A single replica exposes any loss. */
+  /**
+   * No fsync failed, so earlier writes must not be truncated. A single replica exposes any loss.
+   */
   @Test
   void failedWriteLosesNoAcknowledgedRecordWithFsyncOs() throws Exception {
     String topic = "loose";
@@ -140,13 +142,13 @@ class FullDiskIT {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 3000)) {
       // These records arrive before the next free-space check, so the write itself fails.
-      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       for (int i = 0; i < 300; i++) {
-        receipts.add(producer.send(record(topic)));
+        acks.add(producer.send(record(topic)));
       }
-      receipts.get(0).get(30, TimeUnit.SECONDS);
+      acks.get(0).get(30, TimeUnit.SECONDS);
       disks.values().forEach(FullDiskIT::fill);
-      for (CompletableFuture<RecordMetadata> each : receipts) {
+      for (CompletableFuture<RecordMetadata> each : acks) {
         acknowledged += each.handle((r, failure) -> failure == null ? 1 : 0).get();
       }
     }
@@ -181,7 +183,10 @@ class FullDiskIT {
     return leader.moveLeader(leader.metadata().state().topic(TOPIC).id(), 0, to).join();
   }
 
-  /** A new leader must commit its existing records first. If followers rejected them, not even a deletion could commit. */
+  /**
+   * A new leader must commit its existing records first. If followers rejected them, not even a
+   * deletion could commit.
+   */
   @Test
   void electsLeaderWithRecordsThatFullFollowerLacks() throws Exception {
     produce(TOPIC, 20);
@@ -211,7 +216,7 @@ class FullDiskIT {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.ids().stream().filter(id -> id != leader).forEach(id -> fill(disks.get(id)));
-    cluster.await("notice", WAIT_MILLIS, () -> refusedWithDiskFull());
+    cluster.await("notice", WAIT_MILLIS, () -> rejectedWithDiskFull());
     cluster.await("deletion", WAIT_MILLIS, () -> deleted(20));
     disks.values().forEach(disk -> disk.lose(FOREIGN));
     assertThat(produce(TOPIC, 20)).isEqualTo(20);
@@ -239,7 +244,6 @@ class FullDiskIT {
     disks.values().forEach(disk -> disk.lose(FOREIGN));
     assertThat(produce(TOPIC, 20)).isEqualTo(20);
   }
-
 
   private static final Path FOREIGN = Path.of("/foreign");
   private static final Path SECOND = Path.of("/second");
@@ -273,8 +277,8 @@ class FullDiskIT {
     try {
       create(topic);
       return true;
-    } catch (ExecutionException refused) {
-      assertThat(refused).hasMessageContaining("DISK_FULL");
+    } catch (ExecutionException rejected) {
+      assertThat(rejected).hasMessageContaining("DISK_FULL");
       return false;
     } catch (Exception e) {
       throw new AssertionError(e);
@@ -299,25 +303,25 @@ class FullDiskIT {
   private int produce(String topic, int count) throws Exception {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 60_000)) {
-      List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+      List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       for (int i = 0; i < count; i++) {
-        receipts.add(producer.send(record(topic)));
+        acks.add(producer.send(record(topic)));
       }
-      for (CompletableFuture<RecordMetadata> each : receipts) {
+      for (CompletableFuture<RecordMetadata> each : acks) {
         each.get(90, TimeUnit.SECONDS);
       }
-      return receipts.size();
+      return acks.size();
     }
   }
 
-  private int produceUntilRefused(String topic) throws Exception {
+  private int produceUntilRejected(String topic) throws Exception {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 3000)) {
       for (int acknowledged = 0; ; acknowledged++) {
         try {
           producer.send(record(topic)).get(30, TimeUnit.SECONDS);
-        } catch (ExecutionException refused) {
-          assertThat(refused).hasMessageContaining("nearly full");
+        } catch (ExecutionException rejected) {
+          assertThat(rejected).hasMessageContaining("nearly full");
           return acknowledged;
         }
         assertThat(acknowledged * 8192L).isLessThan(DISK_BYTES);
@@ -325,25 +329,25 @@ class FullDiskIT {
     }
   }
 
-  private boolean refusedWithDiskFull() {
+  private boolean rejectedWithDiskFull() {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 1500)) {
       producer.send(record(TOPIC)).get(30, TimeUnit.SECONDS);
       extra++;
       return false;
-    } catch (ExecutionException refused) {
-      if (refused.getCause() instanceof MillraceException failure
+    } catch (ExecutionException rejected) {
+      if (rejected.getCause() instanceof MillraceException failure
           && failure.outcome() == Outcome.UNKNOWN) {
         // The record is in the leader's log and commits once followers have space.
         perhaps++;
       }
-      return String.valueOf(refused.getMessage()).contains("nearly full");
+      return String.valueOf(rejected.getMessage()).contains("nearly full");
     } catch (Exception e) {
       throw new AssertionError(e);
     }
   }
 
-  /** Acknowledged records, those that {@link #refusedWithDiskFull} sent, and no others. */
+  /** Acknowledged records, those that {@link #rejectedWithDiskFull} sent, and no others. */
   private void assertStored(int acknowledged, long stored) {
     assertThat(stored)
         .isBetween((long) acknowledged + extra, (long) acknowledged + extra + perhaps);

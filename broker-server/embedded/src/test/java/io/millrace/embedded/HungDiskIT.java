@@ -19,7 +19,11 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Hangs a leader's fsyncs while its heartbeats continue: an append's in one partition and a checkpoint's in another. Hard state writes still work, because brokers in one JVM share those threads. */
+/**
+ * Hangs a leader's fsyncs while its heartbeats continue: an append's in one partition and a
+ * checkpoint's in another. Hard state writes still work, because brokers in one JVM share those
+ * threads.
+ */
 @Timeout(180)
 class HungDiskIT extends DiskFaultCluster {
 
@@ -37,7 +41,7 @@ class HungDiskIT extends DiskFaultCluster {
     start(FsyncPolicy.ALWAYS);
     produce(20);
     int hung = leader();
-    CountDownLatch answers = new CountDownLatch(1);
+    CountDownLatch diskResumes = new CountDownLatch(1);
     CountDownLatch stateMachineWaits = new CountDownLatch(1);
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer =
@@ -56,7 +60,7 @@ class HungDiskIT extends DiskFaultCluster {
                   if (Thread.currentThread().getName().startsWith("raft-state-")) {
                     stateMachineWaits.countDown();
                   }
-                  await(answers);
+                  await(diskResumes);
                 }
               });
       // Deleting a segment requires a checkpoint.
@@ -72,9 +76,9 @@ class HungDiskIT extends DiskFaultCluster {
       assertThat(inFlight.get(60, TimeUnit.SECONDS).offset()).isEqualTo(1);
       assertThat(unwrittenBytes(hung)).as("still on the heap").isPositive();
     } finally {
-      answers.countDown();
+      diskResumes.countDown();
     }
-    cluster.await("room", WAIT_MILLIS, () -> unwrittenBytes(hung) == 0);
+    cluster.await("released budget", WAIT_MILLIS, () -> unwrittenBytes(hung) == 0);
     assertWhole();
   }
 

@@ -34,7 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 class LiveLogIT {
   private static final String TOPIC = "busy";
   private static final int PARTITIONS = 3;
-  private static final int LOOKS = 4;
+  private static final int ROUNDS = 4;
 
   @TempDir private Path directory;
 
@@ -79,7 +79,7 @@ class LiveLogIT {
         sender.start();
         try {
           cluster.await("some load", 30_000, () -> acked.get() > 2000);
-          for (int look = 0; look < LOOKS; look++) {
+          for (int look = 0; look < ROUNDS; look++) {
             long before = acked.get();
             int id = 1 + look % 3;
             if (look % 4 == 3) {
@@ -123,7 +123,7 @@ class LiveLogIT {
             .sendBlocking(
                 ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value),
                 Duration.ofSeconds(10))
-            .whenComplete((receipt, failure) -> acked.addAndGet(failure == null ? 1 : 0));
+            .whenComplete((ack, failure) -> acked.addAndGet(failure == null ? 1 : 0));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         return;

@@ -98,23 +98,23 @@ class NewerFormatIT {
       cluster.stop(1);
       Path data = cluster.dataDirectory(1);
       String topic = "topics/[0-9a-f-]+/";
-      refuses(cluster, find(data, "broker\\.id"), NewerFormatIT::formatLine);
-      refuses(cluster, find(data, "last-run"), NewerFormatIT::formatLine);
-      refuses(cluster, find(data, "raft/peers"), NewerFormatIT::formatLine);
-      refuses(cluster, find(data, topic + "replica\\.id"), NewerFormatIT::formatLine);
-      refuses(cluster, find(data, "raft/votes\\.a"), NewerFormatIT::versionAt4);
-      refuses(cluster, find(data, "raft/votes\\.b"), NewerFormatIT::versionAt4);
-      refuses(cluster, find(data, topic + "checkpoint\\.[01]"), NewerFormatIT::versionAt4);
-      refuses(cluster, find(data, "raft/meta/checkpoint\\.[01]"), NewerFormatIT::versionAt4);
-      refuses(cluster, find(data, topic + "[0-9.]+\\.log"), NewerFormatIT::head);
-      refuses(cluster, find(data, "raft/meta/[0-9.]+\\.log"), NewerFormatIT::head);
+      assertRejected(cluster, find(data, "broker\\.id"), NewerFormatIT::formatLine);
+      assertRejected(cluster, find(data, "last-run"), NewerFormatIT::formatLine);
+      assertRejected(cluster, find(data, "raft/peers"), NewerFormatIT::formatLine);
+      assertRejected(cluster, find(data, topic + "replica\\.id"), NewerFormatIT::formatLine);
+      assertRejected(cluster, find(data, "raft/votes\\.a"), NewerFormatIT::versionAt4);
+      assertRejected(cluster, find(data, "raft/votes\\.b"), NewerFormatIT::versionAt4);
+      assertRejected(cluster, find(data, topic + "checkpoint\\.[01]"), NewerFormatIT::versionAt4);
+      assertRejected(cluster, find(data, "raft/meta/checkpoint\\.[01]"), NewerFormatIT::versionAt4);
+      assertRejected(cluster, find(data, topic + "[0-9.]+\\.log"), NewerFormatIT::head);
+      assertRejected(cluster, find(data, "raft/meta/[0-9.]+\\.log"), NewerFormatIT::head);
 
       cluster.start(1);
       cluster.await("a leader", 30_000, () -> cluster.leaderOf("t", 0) == 1);
     }
   }
 
-  private void refuses(EmbeddedCluster cluster, Path file, UnaryOperator<byte[]> change)
+  private void assertRejected(EmbeddedCluster cluster, Path file, UnaryOperator<byte[]> change)
       throws IOException {
     byte[] before = Files.readAllBytes(file);
     byte[] newer = change.apply(before.clone());

@@ -28,9 +28,11 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Repeatedly cuts the power of all brokers at once. With {@code fsync=always}, no acknowledged record may be lost and every partition must elect a leader.
+ * Repeatedly cuts the power of all brokers at once. With {@code fsync=always}, no acknowledged
+ * record may be lost and every partition must elect a leader.
  *
- * <p>{@code -Dmillrace.powerLossRounds=N} sets the number of rounds, and {@code -Dmillrace.powerLossSeed=N} reproduces a run.
+ * <p>{@code -Dmillrace.powerLossRounds=N} sets the number of rounds, and {@code
+ * -Dmillrace.powerLossSeed=N} reproduces a run.
  */
 class PowerLossIT {
 
@@ -95,7 +97,7 @@ class PowerLossIT {
   }
 
   private void runUntilPowerLoss(EmbeddedCluster cluster) throws Exception {
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     List<String> values = new ArrayList<>();
     ProducerConfig config =
         ProducerConfig.builder()
@@ -110,7 +112,7 @@ class PowerLossIT {
       while (System.nanoTime() < end) {
         String value = "value " + sent++ + " " + "x".repeat(random.nextInt(300));
         values.add(value);
-        receipts.add(
+        acks.add(
             producer.sendBlocking(
                 new ProducerRecord<>(
                     TOPIC, random.nextInt(PARTITIONS), null, bytes(value), List.of(), null),
@@ -122,10 +124,10 @@ class PowerLossIT {
       }
       producer.close(Duration.ZERO);
     }
-    for (int i = 0; i < receipts.size(); i++) {
-      CompletableFuture<RecordMetadata> receipt = receipts.get(i);
-      if (receipt.isDone() && !receipt.isCompletedExceptionally()) {
-        RecordMetadata r = receipt.join();
+    for (int i = 0; i < acks.size(); i++) {
+      CompletableFuture<RecordMetadata> ack = acks.get(i);
+      if (ack.isDone() && !ack.isCompletedExceptionally()) {
+        RecordMetadata r = ack.join();
         String before = acknowledged.get(r.partition()).put(r.offset(), values.get(i));
         assertThat(before).as("offset %d was acknowledged twice", r.offset()).isNull();
       }

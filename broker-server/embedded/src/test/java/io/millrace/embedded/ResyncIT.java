@@ -22,7 +22,6 @@ class ResyncIT extends DiskFaultCluster {
     super(SEED);
   }
 
-
   @Test
   void repairsCorruptionBelowRecoveryPoint() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
@@ -35,7 +34,7 @@ class ResyncIT extends DiskFaultCluster {
 
     ReplicaStatus repaired = awaitRepaired(3);
     assertThat(repaired.getRecovery()).contains("repaired after: corrupt log");
-    assertThat(asideFiles(3)).as("the corrupt segment is quarantined").isNotEmpty();
+    assertThat(quarantinedFiles(3)).as("the corrupt segment is quarantined").isNotEmpty();
     produce(50);
     assertWhole();
   }
@@ -91,7 +90,8 @@ class ResyncIT extends DiskFaultCluster {
       }
     }
     cluster.start(3);
-    assertThat(awaitRepaired(3).getRecovery()).contains("directory or its identity file was missing");
+    assertThat(awaitRepaired(3).getRecovery())
+        .contains("directory or its identity file was missing");
     assertWhole();
   }
 
@@ -182,8 +182,10 @@ class ResyncIT extends DiskFaultCluster {
     assertWhole();
   }
 
-
-  /** An entry is stored on A and B. While A is down, B loses it in a power failure. B and C must not elect a leader without it. */
+  /**
+   * An entry is stored on A and B. While A is down, B loses it in a power failure. B and C must not
+   * elect a leader without it.
+   */
   @Test
   void replicaThatLostItsTailDoesNotVote() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);

@@ -20,6 +20,7 @@ import io.netty.util.Timer;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.condition.OS;
 
 /**
  * Passes the batches of a PRODUCE request to {@link Partition#append}, and responds when all have a
@@ -34,11 +35,17 @@ public final class ProduceHandler implements RequestHandler {
   static final int THROTTLE_MILLIS = 50;
 
   private final PartitionLookup partitions;
+  private final DecompressionQueue decompression;
   private final Timer timer;
   private final RequestLimits limits;
 
-  public ProduceHandler(PartitionLookup partitions, Timer timer, RequestLimits limits) {
+  public ProduceHandler(
+      PartitionLookup partitions,
+      DecompressionQueue decompression,
+      Timer timer,
+      RequestLimits limits) {
     this.partitions = partitions;
+    this.decompression = decompression;
     this.timer = timer;
     this.limits = limits;
   }
@@ -58,7 +65,8 @@ public final class ProduceHandler implements RequestHandler {
       writes.start(
           batch.getTopicId(),
           batch.getPartition(),
-          (partition, done) -> append(partition, batch, ByteBuffer.wrap(bytes), done),
+          (partition, done) ->
+              append(request.connection(), partition, batch, ByteBuffer.wrap(bytes), done),
           ProduceHandler::error);
     }
     writes.respond(responder, ProduceHandler::toResponse);
@@ -85,14 +93,25 @@ public final class ProduceHandler implements RequestHandler {
     }
   }
 
-  private static void append(
-      Partition partition, ProduceBatch batch, ByteBuffer bytes, Consumer<ProduceResult> done) {
+  private void append(
+      Connection connection,
+      Partition partition,
+      ProduceBatch batch,
+      ByteBuffer bytes,
+      Consumer<ProduceResult> done) {
     if (bytes.remaining() >= BatchHeader.SIZE && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
       // The request repeats the CRC to tie each batch to its partition.
       String message = partition.id() + ": the request and its batch have different checksums";
       done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
-    } else {
-      partition.append(bytes, toOptions(batch), result -> done.accept(toResult(partition, result)));
+      return;
+    }
+    Runnable append =
+        () ->
+            partition.append(
+                bytes, toOptions(batch), result -> done.accept(toResult(partition, result)));
+    if (!decompression.submit(connection, bytes, append)) {
+      String message = "too many compressed batches are waiting for validation; retry later";
+      done.accept(error(Errors.info(ErrorCode.THROTTLED, message)));
     }
   }
 

@@ -27,7 +27,16 @@ public final class WriteBufferPool {
   public ByteBuffer acquire() {
     free.acquireUninterruptibly();
     ByteBuffer buffer = idle.poll();
-    return buffer != null ? buffer.clear() : ByteBuffer.allocateDirect(bufferBytes);
+    try {
+      if (buffer == null) {
+        buffer = ByteBuffer.allocateDirect(bufferBytes);
+      }
+      return buffer.clear();
+    } finally {
+      if (buffer == null) {
+        free.release();
+      }
+    }
   }
 
   public void release(ByteBuffer buffer) {

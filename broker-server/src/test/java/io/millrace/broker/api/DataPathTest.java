@@ -1,7 +1,5 @@
 package io.millrace.broker.api;
 
-import org.junit.jupiter.params.provider.EnumSource;
-import org.junit.jupiter.params.ParameterizedTest;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -74,6 +72,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.slf4j.LoggerFactory;
 
 /** Tests produce, fetch and offset requests over a socket against a real log. */
@@ -97,7 +97,7 @@ class DataPathTest {
   private Partition partition;
   private FetchCoordinator fetches;
   private final NetworkCounters networkCounters = new NetworkCounters();
-private NettyServer server;
+  private NettyServer server;
   private RawClient client;
   private InetSocketAddress address;
 
@@ -141,7 +141,13 @@ private NettyServer server;
         new NettyServer(
             config,
             TestRoutes.handshake(SELF, config.maxFrameBytes(), null, hello -> {})
-                .add(ApiKind.PRODUCE, new ProduceHandler(lookup, timer, limits))
+                .add(
+                    ApiKind.PRODUCE,
+                    new ProduceHandler(
+                        lookup,
+                        new DecompressionQueue(readers, new ByteBudget(1 << 20)),
+                        timer,
+                        limits))
                 .add(ApiKind.FETCH, new FetchHandler(fetches, lookup))
                 .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers, limits))
                 .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer, limits)),
@@ -586,18 +592,21 @@ private NettyServer server;
     assertThat(byTime.getResults(0).getTimestamp()).isEqualTo(1_700_000_000_000L);
   }
 
-@ParameterizedTest
-@EnumSource(Compression.class)
-void rejectsMalformedRecordsWithValidChecksum(Compression codec) throws Exception {
-BatchWriter writer = new BatchWriter(codec, 4096);
-writer.tryAppend(1_700_000_000_000L, null, new byte[1000], List.of());
-ByteBuffer batch = writer.build(-1, (short) -1, -1);
-assertThat(produce(batch).hasError()).isFalse();
+  @ParameterizedTest
+  @EnumSource(Compression.class)
+  void rejectsMalformedRecordsWithValidChecksum(Compression codec) throws Exception {
+    BatchWriter writer = new BatchWriter(codec, 4096);
+    writer.tryAppend(1_700_000_000_000L, null, new byte[1000], List.of());
+    ByteBuffer batch = writer.build(-1, (short) -1, -1);
+    assertThat(produce(batch).hasError()).isFalse();
 
-batch.putInt(BatchHeader.RECORD_COUNT_OFFSET, 2).putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 1);
-BatchWriter.restamp(batch, -1, (short) -1, -1);
+    batch
+        .putInt(BatchHeader.RECORD_COUNT_OFFSET, 2)
+        .putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 1);
+    BatchWriter.restamp(batch, -1, (short) -1, -1);
 
-assertThat(ErrorCode.of(produce(batch).getError().getCode())).isEqualTo(ErrorCode.INVALID_BATCH);
-assertThat(log.logEndOffset()).isEqualTo(1);
-}
+    assertThat(ErrorCode.of(produce(batch).getError().getCode()))
+        .isEqualTo(ErrorCode.INVALID_BATCH);
+    assertThat(log.logEndOffset()).isEqualTo(1);
+  }
 }

@@ -9,14 +9,18 @@ import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
 import org.slf4j.LoggerFactory;
 
-/** Crashes a scenario at every file operation, by process kill and by power loss, and checks that it recovers. Recovery itself is also crashed. Seed, operation number and crash type reproduce a failure. */
+/**
+ * Crashes a scenario at every file operation, by process kill and by power loss, and checks that it
+ * recovers. Recovery itself is also crashed. Seed, operation number and crash type reproduce a
+ * failure.
+ */
 public final class KillPoints {
 
-  private static final int MOST_KILLED_STARTS = 3;
+  private static final int MAX_KILLED_STARTS = 3;
   private static final int LATEST_OPERATION_OF_A_START = 30;
 
   /** A workload on a simulated disk that spans several processes. */
-  public interface Life {
+  public interface Scenario {
 
     SimulatedDisk disk();
 
@@ -36,13 +40,13 @@ public final class KillPoints {
   private KillPoints() {}
 
   /** Tries every kill point and returns their number. */
-  public static long everywhere(String what, long seed, LongFunction<Life> lives) {
+  public static long everywhere(String what, long seed, LongFunction<Scenario> scenarios) {
     return quietly(
         () -> {
-          long points = operations(what, seed, lives);
+          long points = operations(what, seed, scenarios);
           for (long at = 1; at <= points; at++) {
-            at(what, seed, at, false, lives);
-            at(what, seed, at, true, lives);
+            at(what, seed, at, false, scenarios);
+            at(what, seed, at, true, scenarios);
           }
           return 2 * points;
         });
@@ -61,67 +65,73 @@ public final class KillPoints {
   }
 
   /** Tries a random sample of kill points and returns its size. */
-  public static long somewhere(String what, long seed, int count, LongFunction<Life> lives) {
+  public static long somewhere(
+      String what, long seed, int count, LongFunction<Scenario> scenarios) {
     return quietly(
         () -> {
-          long points = operations(what, seed, lives);
+          long points = operations(what, seed, scenarios);
           Random random = new Random(seed);
           for (int i = 0; i < count; i++) {
-            at(what, seed, 1 + (long) (random.nextDouble() * points), random.nextBoolean(), lives);
+            at(
+                what,
+                seed,
+                1 + (long) (random.nextDouble() * points),
+                random.nextBoolean(),
+                scenarios);
           }
           return count;
         });
   }
 
-  private static long operations(String what, long seed, LongFunction<Life> lives) {
-    Life life = lives.apply(seed);
-    long before = life.disk().operations();
+  private static long operations(String what, long seed, LongFunction<Scenario> scenarios) {
+    Scenario scenario = scenarios.apply(seed);
+    long before = scenario.disk().operations();
     try {
-      life.work();
-      long points = life.disk().operations() - before;
-      life.disk().kill();
-      life.died();
-      life.disk().restart();
-      life.start();
-      life.check();
+      scenario.work();
+      long points = scenario.disk().operations() - before;
+      scenario.disk().kill();
+      scenario.died();
+      scenario.disk().restart();
+      scenario.start();
+      scenario.check();
       return points;
     } catch (Exception | AssertionError e) {
       throw new AssertionError(what + ", seed " + seed + ", not killed at all: " + e, e);
     } finally {
-      life.died();
+      scenario.died();
     }
   }
 
   /** Tries one point. */
   public static void at(
-      String what, long seed, long operation, boolean power, LongFunction<Life> lives) {
-    Life life = lives.apply(seed);
-    SimulatedDisk disk = life.disk();
+      String what, long seed, long operation, boolean power, LongFunction<Scenario> scenarios) {
+    Scenario scenario = scenarios.apply(seed);
+    SimulatedDisk disk = scenario.disk();
     Random random = new Random(seed * 1009 + operation * 2 + (power ? 1 : 0));
     try {
       disk.killAfter(operation);
       try {
-        life.work();
+        scenario.work();
         disk.kill();
       } catch (Exception e) {
-        assertThat(disk.isDead()).as("failed alive: %s", e).isTrue();
+        assertThat(disk.isDead()).as("failed without a crash: %s", e).isTrue();
       }
-      life.died();
-      comeBack(disk, power);
-      for (int i = 0; i < MOST_KILLED_STARTS && random.nextInt(3) == 0; i++) {
+      scenario.died();
+      restart(disk, power);
+      for (int i = 0; i < MAX_KILLED_STARTS && random.nextInt(3) == 0; i++) {
         disk.killAfter(1 + random.nextInt(LATEST_OPERATION_OF_A_START));
         try {
-          life.start();
+          scenario.start();
           // Recovery finished before the kill point.
           disk.kill();
         } catch (Exception e) {
-          assertThat(disk.isDead()).as("start failed alive: %s", e).isTrue();
+          assertThat(disk.isDead()).as("start failed without a crash: %s", e).isTrue();
         }
-        life.died();
-        comeBack(disk, power && random.nextInt(3) == 0);
+        scenario.died();
+        restart(disk, power && random.nextInt(3) == 0);
       }
-      life.start();
-      life.check();
+      scenario.start();
+      scenario.check();
     } catch (Exception | AssertionError e) {
       throw new AssertionError(
           what
@@ -135,11 +145,11 @@ public final class KillPoints {
               + e,
           e);
     } finally {
-      life.died();
+      scenario.died();
     }
   }
 
-  private static void comeBack(SimulatedDisk disk, boolean power) {
+  private static void restart(SimulatedDisk disk, boolean power) {
     if (power) {
       disk.powerLoss();
     } else {

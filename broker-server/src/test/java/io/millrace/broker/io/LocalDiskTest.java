@@ -136,7 +136,7 @@ class LocalDiskTest {
     Path path = directory.resolve("a");
     DiskFile file = disk.open(path, true);
     file.write(bytes("old"), 0);
-    disk.rename(path, directory.resolve("aside"));
+    disk.rename(path, directory.resolve("moved"));
     Files.writeString(path, "new");
     Thread.currentThread().interrupt();
     assertThatThrownBy(() -> read(file, 0, 3)).isInstanceOf(IOException.class);

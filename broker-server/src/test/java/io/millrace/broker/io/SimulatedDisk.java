@@ -23,9 +23,12 @@ import java.util.function.Predicate;
 /**
  * An in-memory disk that loses unsynced data. Thread-safe, and deterministic for a seed.
  *
- * <p>After power loss, each unsynced page is old, new or torn at a sector boundary. A file's size lies between its synced and current size, and any subset of unsynced directory operations survives. A process kill keeps all completed writes and possibly part of the current one.
+ * <p>After power loss, each unsynced page is old, new or torn at a sector boundary. A file's size
+ * lies between its synced and current size, and any subset of unsynced directory operations
+ * survives. A process kill keeps all completed writes and possibly part of the current one.
  *
- * <p>Modifying operations are numbered from 1, and any of them can be made to fail or kill the process.
+ * <p>Modifying operations are numbered from 1, and any of them can be made to fail or kill the
+ * process.
  */
 public final class SimulatedDisk implements Disk {
 
@@ -165,7 +168,6 @@ public final class SimulatedDisk implements Disk {
     return node == null ? null : nodes.computeIfAbsent(node, Node::copy);
   }
 
-
   /** Returns the number of modifying operations so far. */
   public synchronized long operations() {
     return operations;
@@ -302,7 +304,6 @@ public final class SimulatedDisk implements Disk {
     return all;
   }
 
-
   private Node node(Path path) {
     Node node = names.get(path);
     if (node == null) {
@@ -399,7 +400,6 @@ public final class SimulatedDisk implements Disk {
       node.sizeForgotten = false;
     }
   }
-
 
   @Override
   public synchronized DiskFile open(Path path, boolean create) throws IOException {
@@ -635,10 +635,10 @@ public final class SimulatedDisk implements Disk {
           failNextWriteTo = null;
           throw new IOException("simulated write failure of " + path);
         }
-        long room = capacity == Long.MAX_VALUE ? capacity : usableBytes(path);
+        long free = capacity == Long.MAX_VALUE ? capacity : usableBytes(path);
         long growth = Math.max(0, position + length - node.size);
-        if (growth > room) {
-          store(node, source, (int) position, (int) (length - growth + room));
+        if (growth > free) {
+          store(node, source, (int) position, (int) (length - growth + free));
           throw new IOException("No space left on device: " + path);
         }
         store(node, source, (int) position, length);

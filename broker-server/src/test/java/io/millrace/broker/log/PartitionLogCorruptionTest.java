@@ -30,7 +30,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class PartitionLogCorruptionTest {
 
   private static final Path DIRECTORY = LogScript.DIRECTORY;
-  private static final boolean POWER_CUT = true;
+  private static final boolean POWER_LOSS = true;
   private static final boolean KILLED = false;
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
@@ -69,7 +69,7 @@ class PartitionLogCorruptionTest {
     disk.put(path, Arrays.copyOf(content, size));
   }
 
-  private void assertDamaged(RecoveryHint hint, long firstIndex) {
+  private void assertCorrupt(RecoveryHint hint, long firstIndex) {
     Map<Path, ByteBuffer> before = disk.allContent();
     assertThatThrownBy(() -> open(FsyncPolicy.ALWAYS, hint))
         .isInstanceOfSatisfying(
@@ -94,18 +94,18 @@ class PartitionLogCorruptionTest {
   void invalidBatchBeforeRecoveryPointIsCorruption() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced - 250, 3);
-    assertDamaged(hint(0, KILLED), 4);
-    assertDamaged(hint(0, POWER_CUT), 4);
+    assertCorrupt(hint(0, KILLED), 4);
+    assertCorrupt(hint(0, POWER_LOSS), 4);
   }
 
   @Test
   void checkpointAndStoredRecoveryPointProtectEntries() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
-    assertDamaged(new RecoveryHint(0, new RecoveryPoint(8, 1, synced + 600), POWER_CUT), 7);
+    assertCorrupt(new RecoveryHint(0, new RecoveryPoint(8, 1, synced + 600), POWER_LOSS), 7);
     disk.lose(lastFile(".idx"));
-    assertDamaged(new RecoveryHint(0, new RecoveryPoint(8, 1, synced + 600), POWER_CUT), 7);
-    assertDamaged(hint(8, POWER_CUT), 7);
+    assertCorrupt(new RecoveryHint(0, new RecoveryPoint(8, 1, synced + 600), POWER_LOSS), 7);
+    assertCorrupt(hint(8, POWER_LOSS), 7);
   }
 
   @Test
@@ -129,14 +129,14 @@ class PartitionLogCorruptionTest {
   void truncatesTornTailAfterPowerLoss() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
-    try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT))) {
+    try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_LOSS))) {
       assertThat(log.lastIndex()).isEqualTo(6);
       assertThat(log.recovery().truncatedBytes()).isEqualTo(800);
       assertThat(log.recovery().firstTruncatedIndex()).isEqualTo(7);
       assertThat(log.recovery().summary()).contains("truncated 800 unsynced bytes at index 7");
       append(log, 1);
     }
-    try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT))) {
+    try (PartitionLog log = open(FsyncPolicy.ALWAYS, hint(0, POWER_LOSS))) {
       assertThat(log.lastIndex()).isEqualTo(7);
       assertThat(log.recovery().truncatedBytes()).isZero();
     }
@@ -146,7 +146,7 @@ class PartitionLogCorruptionTest {
   void badChecksumAfterProcessCrashIsCorruption() throws IOException {
     int synced = halfSynced();
     disk.flip(lastFile(".log"), synced + 250, 3);
-    assertDamaged(hint(0, KILLED), 7);
+    assertCorrupt(hint(0, KILLED), 7);
   }
 
   @ParameterizedTest
@@ -164,10 +164,10 @@ class PartitionLogCorruptionTest {
   void fileEndingBeforeRecoveryPointIsCorruption() throws IOException {
     int synced = halfSynced();
     resize(lastFile(".log"), synced - 100);
-    assertDamaged(hint(0, KILLED), 5);
-    assertDamaged(hint(0, POWER_CUT), 5);
+    assertCorrupt(hint(0, KILLED), 5);
+    assertCorrupt(hint(0, POWER_LOSS), 5);
     resize(lastFile(".log"), synced - 200);
-    assertDamaged(hint(0, KILLED), 5);
+    assertCorrupt(hint(0, KILLED), 5);
   }
 
   @ParameterizedTest
@@ -181,7 +181,7 @@ class PartitionLogCorruptionTest {
     disk.kill();
     disk.restart();
     resize(lastFile(".log"), size);
-    for (boolean bootChanged : new boolean[] {KILLED, POWER_CUT}) {
+    for (boolean bootChanged : new boolean[] {KILLED, POWER_LOSS}) {
       try (PartitionLog again = open(FsyncPolicy.ALWAYS, hint(0, bootChanged))) {
         assertThat(again.lastIndex()).isEqualTo(19);
         assertThat(again.logEndOffset()).isEqualTo(38);
@@ -190,15 +190,15 @@ class PartitionLogCorruptionTest {
       disk.lose(lastFile(".idx"));
     }
     RecoveryHint synced = new RecoveryHint(0, new RecoveryPoint(20, 20, 332), KILLED);
-    assertDamaged(synced, 20);
+    assertCorrupt(synced, 20);
   }
 
   @Test
   void checkpointBeyondLogIsCorruption() throws IOException {
     halfSynced();
-    assertDamaged(hint(11, KILLED), 11);
+    assertCorrupt(hint(11, KILLED), 11);
     disk.lose(lastFile(".log"));
-    assertDamaged(hint(1, KILLED), 1);
+    assertCorrupt(hint(1, KILLED), 1);
   }
 
   @Test
@@ -211,7 +211,7 @@ class PartitionLogCorruptionTest {
     assertThat(logs).hasSizeGreaterThan(3);
     disk.lose(logs.get(1));
     long lost = SegmentName.parse(logs.get(1)).firstIndex();
-    assertDamaged(hint(lost, KILLED), lost);
+    assertCorrupt(hint(lost, KILLED), lost);
     try (PartitionLog again = open(FsyncPolicy.OS, hint(0, KILLED))) {
       assertThat(again.lastIndex()).isEqualTo(lost - 1);
       assertThat(again.recovery().quarantined()).hasSize(logs.size() - 2);
@@ -231,7 +231,7 @@ class PartitionLogCorruptionTest {
             new LogIdentity("cluster-2", new UUID(7, 8), 2),
             new LogIdentity("cluster-1", new UUID(7, 9), 2),
             new LogIdentity("cluster-1", new UUID(7, 8), 3))) {
-      assertThatThrownBy(() -> open(other, FsyncPolicy.ALWAYS, hint(0, POWER_CUT)))
+      assertThatThrownBy(() -> open(other, FsyncPolicy.ALWAYS, hint(0, POWER_LOSS)))
           .isInstanceOf(LogFormatException.class)
           .hasMessageContaining("belongs to cluster cluster-1, topic")
           .hasMessageContaining("expected " + other);
@@ -240,21 +240,21 @@ class PartitionLogCorruptionTest {
 
     Path file = lastFile(".log");
     byte[] content = disk.content(file);
-    ByteBuffer head = newerHead(content);
+    ByteBuffer head = newerHeader(content);
     ByteBuffer replaced = ByteBuffer.wrap(content);
     replaced.put(0, head, 0, head.remaining());
     disk.put(file, content);
     before = disk.allContent();
-    assertThatThrownBy(() -> open(FsyncPolicy.ALWAYS, hint(0, POWER_CUT)))
+    assertThatThrownBy(() -> open(FsyncPolicy.ALWAYS, hint(0, POWER_LOSS)))
         .isInstanceOf(LogFormatException.class)
         .hasMessageContaining("format version 2, but this release supports up to 1");
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
-  private static ByteBuffer newerHead(byte[] file) {
-    int headBytes = (int) BatchHeader.sizeInBytes(ByteBuffer.wrap(file), 0);
+  private static ByteBuffer newerHeader(byte[] file) {
+    int headerBytes = (int) BatchHeader.sizeInBytes(ByteBuffer.wrap(file), 0);
     try {
-      ByteBuffer batch = ByteBuffer.wrap(file, 0, headBytes).slice();
+      ByteBuffer batch = ByteBuffer.wrap(file, 0, headerBytes).slice();
       byte[] value = ControlBatch.decode(batch).value().toByteArray();
       value[1] = 2;
       return ControlBatch.encode(ControlType.SEGMENT_HEADER.code(), value);
@@ -337,7 +337,7 @@ class PartitionLogCorruptionTest {
     disk.restart();
     Path file = lastFile(".log");
     disk.loseSector(file, disk.content(file).length - 1);
-    for (boolean bootChanged : new boolean[] {KILLED, POWER_CUT}) {
+    for (boolean bootChanged : new boolean[] {KILLED, POWER_LOSS}) {
       assertThatThrownBy(() -> open(FsyncPolicy.ALWAYS, hint(0, bootChanged)))
           .isInstanceOfSatisfying(
               CorruptLogException.class, e -> assertThat(e.firstIndex()).isBetween(10L, 45L));
@@ -356,7 +356,7 @@ class PartitionLogCorruptionTest {
     disk.kill();
     disk.restart();
     disk.loseSector(lastFile(".log"), 0);
-    assertDamaged(hint(0, POWER_CUT), SegmentName.parse(lastFile(".log")).firstIndex());
+    assertCorrupt(hint(0, POWER_LOSS), SegmentName.parse(lastFile(".log")).firstIndex());
   }
 
   @Test
@@ -490,11 +490,11 @@ class PartitionLogCorruptionTest {
     assertThat(again.read(3)).isNotNull();
   }
 
-/** The checksum does not cover the term, so only the recovery point's CRC chain reveals this. */
-@Test
-void changedTermAtRecoveryPointIsCorruptionAfterPowerLoss() throws IOException {
-int synced = halfSynced();
-disk.flip(lastFile(".log"), synced - 200 + BatchHeader.PARTITION_LEADER_EPOCH_OFFSET + 3, 4);
-assertDamaged(hint(0, POWER_CUT), 5);
-}
+  /** The checksum does not cover the term, so only the recovery point's CRC chain reveals this. */
+  @Test
+  void changedTermAtRecoveryPointIsCorruptionAfterPowerLoss() throws IOException {
+    int synced = halfSynced();
+    disk.flip(lastFile(".log"), synced - 200 + BatchHeader.PARTITION_LEADER_EPOCH_OFFSET + 3, 4);
+    assertCorrupt(hint(0, POWER_LOSS), 5);
+  }
 }

@@ -78,7 +78,7 @@ class PartitionLogCrashTest {
         step.run(script);
       }
     } catch (IOException e) {
-      assertThat(script.disk.isDead()).as("failed alive: %s", e).isTrue();
+      assertThat(script.disk.isDead()).as("failed without a crash: %s", e).isTrue();
     }
     return script;
   }
@@ -142,7 +142,7 @@ class PartitionLogCrashTest {
         try {
           script.open();
         } catch (IOException e) {
-          assertThat(script.disk.isDead()).as("failed alive: %s", e).isTrue();
+          assertThat(script.disk.isDead()).as("failed without a crash: %s", e).isTrue();
         }
         script.disk.restart();
         script.open();

@@ -39,7 +39,9 @@ class PartitionLogSimulationTest {
     run(fsync, seed, false);
   }
 
-  /** Runs one seed. Drops use a separate random source, so that regression seeds keep their meaning. */
+  /**
+   * Runs one seed. Drops use a separate random source, so that regression seeds keep their meaning.
+   */
   private static void run(FsyncPolicy fsync, long seed, boolean drops) {
     Random dropChoice = new Random(seed);
     try {
@@ -62,7 +64,7 @@ class PartitionLogSimulationTest {
           }
         } catch (IOException e) {
           boolean planned = script.disk.isDead() || String.valueOf(e).contains("simulated");
-          assertThat(planned).as("failed alive: %s", e).isTrue();
+          assertThat(planned).as("failed without a crash: %s", e).isTrue();
         }
         script.crashAndRecover(script.random.nextBoolean());
       }

@@ -1,10 +1,10 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.DiskFile;
@@ -21,7 +21,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Crashes at every file operation while data and replica directories are created, used and deleted. */
+/**
+ * Crashes at every file operation while data and replica directories are created, used and deleted.
+ */
 @Timeout(120)
 class DirectoryKillPointsTest {
 
@@ -32,11 +34,11 @@ class DirectoryKillPointsTest {
 
   @Test
   void survivesCrashDuringFormatAndRun() {
-    assertThat(KillPoints.everywhere("data directory", 1, DataLife::new)).isGreaterThan(100);
+    assertThat(KillPoints.everywhere("data directory", 1, DataScenario::new)).isGreaterThan(100);
   }
 
   /** Formats, runs and stops, and checks that every power loss is detected. */
-  private final class DataLife implements KillPoints.Life {
+  private final class DataScenario implements KillPoints.Scenario {
 
     private final SimulatedDisk disk;
     private DataDirectory open;
@@ -45,7 +47,7 @@ class DirectoryKillPointsTest {
     /** The boot id of writes that have not been recovered yet, or null. */
     private String writtenInBoot;
 
-    DataLife(long seed) {
+    DataScenario(long seed) {
       disk = new SimulatedDisk(seed);
     }
 
@@ -123,13 +125,13 @@ class DirectoryKillPointsTest {
   void survivesCrashDuringReplicaCreationAndDeletion() {
     long points = 0;
     for (long seed = 1; seed <= 10; seed++) {
-      points += KillPoints.everywhere("replica directory", seed, ReplicaDirectoryLife::new);
+      points += KillPoints.everywhere("replica directory", seed, ReplicaDirectoryScenario::new);
     }
     assertThat(points).isGreaterThan(500);
   }
 
   /** Repeats each step until it completes, as the reconciler does. */
-  private static final class ReplicaDirectoryLife implements KillPoints.Life {
+  private static final class ReplicaDirectoryScenario implements KillPoints.Scenario {
 
     private static final Path TOPICS = Path.of("/data/topics");
     private static final Path RAFT = Path.of("/data/raft");
@@ -147,7 +149,7 @@ class DirectoryKillPointsTest {
     private HardStateStore votes;
     private Known known = Known.NOTHING;
 
-    ReplicaDirectoryLife(long seed) {
+    ReplicaDirectoryScenario(long seed) {
       disk = new SimulatedDisk(seed);
       directories = new ReplicaDirectories(disk, TOPICS, CLUSTER, new UUID(3, 4));
       try {

@@ -38,7 +38,7 @@ import java.util.UUID;
  * Drives the files of a replica with {@code fsync=always} without JRaft, and verifies them after
  * each crash.
  */
-final class ReplicaScenario implements KillPoints.Life {
+final class ReplicaScenario implements KillPoints.Scenario {
 
   /** An operation on the replica's files. */
   enum Step {

@@ -17,7 +17,7 @@ public final class BatchValidator {
   public static final int OVERHEAD_BYTES = 128;
 
   /** Above the largest batch that the producer builds, and below the consumer's default limit. */
-  public static final int MAX_DECOMPRESSED_BYTES = 20 << 20;
+  static final int MAX_DECOMPRESSED_BYTES = 20 << 20;
 
   /** A control or transactional bit from a client would forge a broker command. */
   private static final int CLIENT_ATTRIBUTES = BatchHeader.CODEC_MASK;
@@ -43,8 +43,9 @@ public final class BatchValidator {
   }
 
   /**
-   * Validates the size, header and checksum of the batch between the buffer's position and limit.
-   * See also {@link #validateRecords}.
+   * Validates the batch between the buffer's position and limit, including every record. It
+   * allocates nothing per record. A compressed batch is decompressed first, which is too slow for
+   * an event loop.
    *
    * @throws InvalidBatchException with the error code for the producer
    */
@@ -62,29 +63,19 @@ public final class BatchValidator {
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
     checkAttributes(header);
-    checkCounts(header, batch.remaining() - BatchHeader.SIZE, limits);
+    checkCounts(header, limits);
     checkTimestamps(header, limits);
     checkProducer(header);
-    return header;
-  }
-
-  /**
-   * Checks that the records are well-formed and agree with the header's count, offsets and maximum
-   * timestamp. Allocates nothing per record. A compressed batch is first decompressed, which can
-   * take long and must not run on an event loop.
-   *
-   * @throws InvalidBatchException with the error code for the producer
-   * @throws MillraceException if the batch's codec is unavailable; see {@link Codecs}
-   */
-  public static void validateRecords(ByteBuffer batch) throws InvalidBatchException {
-    BatchHeader header = BatchChecks.header(batch);
     try {
       checkRecords(
           header, Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES));
     } catch (InvalidBatchException e) {
-      BatchChecks.crc(batch); // Corruption in transit has its own error code.
       throw invalid(e.getMessage());
+    } catch (MillraceException e) {
+      throw new InvalidBatchException(
+          e.code(), "the broker cannot validate the batch: " + e.getMessage());
     }
+    return header;
   }
 
   private static void checkRecords(BatchHeader header, ByteBuffer records)
@@ -128,8 +119,7 @@ public final class BatchValidator {
     }
   }
 
-  private static void checkCounts(BatchHeader header, int recordBytes, Limits limits)
-      throws InvalidBatchException {
+  private static void checkCounts(BatchHeader header, Limits limits) throws InvalidBatchException {
     int count = header.recordCount();
     if (count < 1 || count > limits.maxRecords()) {
       throw invalid("record count " + count + " is not in 1.." + limits.maxRecords());
@@ -140,11 +130,6 @@ public final class BatchValidator {
               + header.lastOffsetDelta()
               + " must be record count - 1 = "
               + (count - 1));
-    }
-    long least =
-        header.compression() == Compression.NONE ? (long) count * RecordParser.MIN_RECORD_BYTES : 1;
-    if (recordBytes < least) {
-      throw invalid(count + " records do not fit into " + recordBytes + " bytes");
     }
   }
 

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Every single flipped bit is noticed, except in the two fields that replicas set themselves. */
 class BatchCorruptionTest {
 
-  private static final Set<ErrorCode> REFUSALS =
+  private static final Set<ErrorCode> REJECTIONS =
       EnumSet.of(ErrorCode.CORRUPT_BATCH, ErrorCode.INVALID_BATCH, ErrorCode.UNSUPPORTED_MAGIC);
 
   @ParameterizedTest
@@ -29,14 +29,14 @@ class BatchCorruptionTest {
       ByteBuffer batch = flipped(good, bit);
       assertThat(codeOf(() -> BatchReader.records(batch, TestBatches.MIB)))
           .as("reader, bit %d", bit)
-          .isIn(REFUSALS);
+          .isIn(REJECTIONS);
       assertThat(
               codeOf(
                   () ->
                       BatchValidator.validate(
                           batch, TestBatches.MIB, BatchValidator.Limits.at(2000))))
           .as("validator, bit %d", bit)
-          .isIn(REFUSALS);
+          .isIn(REJECTIONS);
       assertThat(BatchHeader.isIntact(batch, 0) && BatchHeader.magic(batch, 0) == 2)
           .as("intact, bit %d", bit)
           .isFalse();
@@ -51,7 +51,7 @@ class BatchCorruptionTest {
         continue;
       }
       ByteBuffer batch = flipped(good, bit);
-      assertThat(codeOf(() -> ControlBatch.decode(batch))).as("bit %d", bit).isIn(REFUSALS);
+      assertThat(codeOf(() -> ControlBatch.decode(batch))).as("bit %d", bit).isIn(REJECTIONS);
     }
   }
 

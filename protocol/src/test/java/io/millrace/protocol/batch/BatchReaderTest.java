@@ -261,7 +261,7 @@ class BatchReaderTest {
   void corruptBatchHasNoNextOffset() {
     ByteBuffer batch = copy(TestBatches.build(Compression.NONE, TestBatches.sample()));
     batch.put(70, (byte) (batch.get(70) ^ 1));
-    InvalidBatchException e = refused(batch, MIB);
+    InvalidBatchException e = rejected(batch, MIB);
     assertThat(e.code()).isEqualTo(ErrorCode.CORRUPT_BATCH);
     assertThat(e.nextOffset()).isEqualTo(InvalidBatchException.UNKNOWN_OFFSET);
   }
@@ -331,12 +331,12 @@ class BatchReaderTest {
   }
 
   private static InvalidBatchException unreadable(ByteBuffer batch, int maxDecompressedBytes) {
-    InvalidBatchException e = refused(batch, maxDecompressedBytes);
+    InvalidBatchException e = rejected(batch, maxDecompressedBytes);
     assertThat(e.code()).isEqualTo(ErrorCode.UNREADABLE_BATCH);
     return e;
   }
 
-  private static InvalidBatchException refused(ByteBuffer batch, int maxDecompressedBytes) {
+  private static InvalidBatchException rejected(ByteBuffer batch, int maxDecompressedBytes) {
     InvalidBatchException e =
         catchThrowableOfType(
             InvalidBatchException.class, () -> BatchReader.records(batch, maxDecompressedBytes));

@@ -10,6 +10,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchValidator.Limits;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -74,7 +75,13 @@ class BatchValidatorTest {
         count("count below the delta", 2, 2, "last offset delta 2 must be record count - 1 = 1"),
         count("delta -1", 3, -1, "last offset delta -1"),
         count("delta of all bits", 3, Integer.MAX_VALUE, "last offset delta 2147483647"),
-        count("more than the bytes hold", 200, 199, "200 records do not fit into"),
+        count("more than the bytes hold", 200, 199, "malformed batch"),
+        count("fewer than the batch holds", 2, 1, "left over after the last record"),
+        timestamps("max below the latest record", 1000, 1004, "is 1004, expected 1005"),
+        timestamps("max above the latest record", 1000, 1006, "is 1006, expected 1005"),
+        timestamps("negative record timestamp", -1, 4, "record 2 has timestamp -2"),
+        invalid("offset gap", b -> b.put(65, (byte) 2), "record 0 has offset delta 1"),
+        attributes("not really compressed", 4, "invalid zstd data"),
         timestamps("base below -1", -2, 5, "base timestamp -2 must be -1 or in 0.."),
         timestamps("base of the year 3000", 32503680000000L, 32503680000000L, "base timestamp 32"),
         timestamps("max of the year 3000", 0, 32503680000000L, "max timestamp 32503680000000"),
@@ -96,7 +103,7 @@ class BatchValidatorTest {
   void rejectsForgedBatch(String name, Consumer<ByteBuffer> change, ErrorCode code, String text) {
     ByteBuffer batch = good(Compression.NONE);
     change.accept(batch);
-    InvalidBatchException e = refused(sealed(batch), MAX_BYTES);
+    InvalidBatchException e = rejected(sealed(batch), MAX_BYTES);
     assertThat(e.code()).isEqualTo(code);
     assertThat(e.code().outcome()).isEqualTo(Outcome.NOT_DONE);
     assertThat(e).hasMessageContaining(text);
@@ -105,14 +112,18 @@ class BatchValidatorTest {
   @Test
   void rejectsControlBatch() {
     ByteBuffer batch = ControlBatch.encode(ControlType.CONF.code(), new byte[] {1});
-    assertThat(refused(batch, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
+    assertThat(rejected(batch, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
   }
 
   @Test
   void acceptsBoundaryValues() throws InvalidBatchException {
-    ByteBuffer batch = good(Compression.NONE);
-    batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, -1);
-    batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, NOW + Limits.DAY_MILLIS);
+    ByteBuffer batch =
+        copy(
+            TestBatches.build(
+                Compression.NONE,
+                Stream.of(-1L, 0L, NOW + Limits.DAY_MILLIS)
+                    .map(time -> TestBatches.input(time, "k", "v"))
+                    .toList()));
     batch.putLong(BatchHeader.PRODUCER_ID_OFFSET, Long.MAX_VALUE);
     batch.putShort(BatchHeader.PRODUCER_EPOCH_OFFSET, Short.MAX_VALUE);
     batch.putInt(BatchHeader.BASE_SEQUENCE_OFFSET, Integer.MAX_VALUE);
@@ -134,7 +145,7 @@ class BatchValidatorTest {
     int length = batch.getInt(BatchHeader.BATCH_LENGTH_OFFSET);
     batch.putInt(
         BatchHeader.BATCH_LENGTH_OFFSET, more > 1000 || more < -1000 ? more : length + more);
-    InvalidBatchException e = refused(batch, MAX_BYTES);
+    InvalidBatchException e = rejected(batch, MAX_BYTES);
     assertThat(e.code()).isEqualTo(ErrorCode.INVALID_BATCH);
     assertThat(e).hasMessageContaining("but " + batch.remaining() + " are present");
   }
@@ -143,17 +154,17 @@ class BatchValidatorTest {
   void rejectsTruncatedOrPaddedBatch() {
     ByteBuffer batch = good(Compression.LZ4);
     for (int size = 0; size < batch.capacity(); size++) {
-      ByteBuffer cut = batch.duplicate().limit(size);
-      assertThat(refused(cut, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
+      ByteBuffer truncated = batch.duplicate().limit(size);
+      assertThat(rejected(truncated, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
     }
     ByteBuffer longer = ByteBuffer.allocate(batch.capacity() + 1).put(batch.duplicate()).clear();
-    assertThat(refused(longer, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
+    assertThat(rejected(longer, MAX_BYTES).code()).isEqualTo(ErrorCode.INVALID_BATCH);
   }
 
   @Test
   void rejectsOversizedBatchFirst() {
     ByteBuffer batch = good(Compression.NONE);
-    InvalidBatchException e = refused(batch, batch.remaining() - 1);
+    InvalidBatchException e = rejected(batch, batch.remaining() - 1);
     assertThat(e.code()).isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(e)
         .hasMessage(
@@ -162,7 +173,18 @@ class BatchValidatorTest {
             batch.remaining(), batch.remaining() - 1);
   }
 
-  private static InvalidBatchException refused(ByteBuffer batch, int maxBytes) {
+  @ParameterizedTest
+  @EnumSource(names = "NONE", mode = EnumSource.Mode.EXCLUDE)
+  void rejectsDecompressionBomb(Compression codec) {
+    byte[] zeros = new byte[BatchValidator.MAX_DECOMPRESSED_BYTES];
+    ByteBuffer batch =
+        TestBatches.build(codec, List.of(new TestBatches.Input(0, null, zeros, List.of())));
+    InvalidBatchException e = rejected(batch, batch.remaining());
+    assertThat(e.code()).isEqualTo(ErrorCode.INVALID_BATCH);
+    assertThat(e).hasMessageContaining("exceed the limit of 20971520 bytes after decompression");
+  }
+
+  private static InvalidBatchException rejected(ByteBuffer batch, int maxBytes) {
     InvalidBatchException e =
         catchThrowableOfType(
             InvalidBatchException.class, () -> BatchValidator.validate(batch, maxBytes, LIMITS));

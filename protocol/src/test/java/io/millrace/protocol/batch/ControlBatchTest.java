@@ -85,31 +85,31 @@ class ControlBatchTest {
   void rejectsRecordBatch() {
     ByteBuffer batch = TestBatches.build(Compression.NONE, TestBatches.sample());
     assertThat(BatchHeader.isControl(batch, 0)).isFalse();
-    assertThat(refused(batch)).hasMessageContaining("not a control batch");
+    assertThat(rejected(batch)).hasMessageContaining("not a control batch");
   }
 
   @Test
   void rejectsMalformedControlBatch() {
-    refused(b -> b.putInt(BatchHeader.RECORD_COUNT_OFFSET, 1), "recordCount=1");
-    refused(b -> b.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 0), "lastOffsetDelta=0");
-    refused(b -> b.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) 0x21), "attributes=33");
-    refused(b -> b.put(61, (byte) 0x1A), "record length 13 is not in 0..12");
-    refused(b -> b.put(62, (byte) 1), "fixed fields");
-    refused(b -> b.put(63, (byte) 2), "fixed fields");
-    refused(b -> b.put(64, (byte) 2), "fixed fields");
-    refused(b -> b.put(65, (byte) 6), "fixed fields");
-    refused(b -> b.put(70, (byte) 6), "field of 1 bytes, 0 are left");
-    refused(b -> b.put(70, (byte) 1), "field of -1 bytes");
-    refused(b -> b.put(73, (byte) 2), "has headers");
+    rejected(b -> b.putInt(BatchHeader.RECORD_COUNT_OFFSET, 1), "recordCount=1");
+    rejected(b -> b.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 0), "lastOffsetDelta=0");
+    rejected(b -> b.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) 0x21), "attributes=33");
+    rejected(b -> b.put(61, (byte) 0x1A), "record length 13 is not in 0..12");
+    rejected(b -> b.put(62, (byte) 1), "fixed fields");
+    rejected(b -> b.put(63, (byte) 2), "fixed fields");
+    rejected(b -> b.put(64, (byte) 2), "fixed fields");
+    rejected(b -> b.put(65, (byte) 6), "fixed fields");
+    rejected(b -> b.put(70, (byte) 6), "field of 1 bytes, 0 are left");
+    rejected(b -> b.put(70, (byte) 1), "field of -1 bytes");
+    rejected(b -> b.put(73, (byte) 2), "has headers");
   }
 
-  private static void refused(Consumer<ByteBuffer> change, String text) {
+  private static void rejected(Consumer<ByteBuffer> change, String text) {
     ByteBuffer batch = ControlBatch.encode((short) 1003, new byte[] {1, 2});
     change.accept(batch);
-    assertThat(refused(TestBatches.sealed(batch))).hasMessageContaining(text);
+    assertThat(rejected(TestBatches.sealed(batch))).hasMessageContaining(text);
   }
 
-  private static InvalidBatchException refused(ByteBuffer batch) {
+  private static InvalidBatchException rejected(ByteBuffer batch) {
     InvalidBatchException e =
         catchThrowableOfType(InvalidBatchException.class, () -> ControlBatch.decode(batch));
     assertThat(e).isNotNull();

@@ -88,7 +88,13 @@ class RecordBatchProperties {
       batch.put(at, (byte) random.nextInt());
     }
     TestBatches.sealed(batch);
-    readOrRefuse(batch);
+    readOrReject(batch);
+    if (rejection(() -> BatchValidator.validate(batch, MIB, BatchValidator.Limits.at(1L << 50)))
+        == null) {
+      assertThat(rejection(() -> BatchReader.records(batch, MIB)))
+          .as("an accepted batch is readable")
+          .isNull();
+    }
   }
 
   /** Random bytes as the compressed records. */
@@ -100,7 +106,7 @@ class RecordBatchProperties {
       @ForAll long seed) {
     byte[] payload = new byte[payloadBytes];
     new Random(seed).nextBytes(payload);
-    readOrRefuse(TestBatches.withPayload(codec, count, payload));
+    readOrReject(TestBatches.withPayload(codec, count, payload));
   }
 
   @Property(tries = 2000)
@@ -109,14 +115,14 @@ class RecordBatchProperties {
     new Random(seed).nextBytes(bytes);
     ByteBuffer batch = ByteBuffer.wrap(bytes);
     assertThat(BatchHeader.isIntact(batch, 0)).isFalse();
-    assertThat(refusal(() -> BatchReader.records(batch, MIB))).isNotNull();
-    assertThat(refusal(() -> ControlBatch.decode(batch))).isNotNull();
-    assertThat(refusal(() -> BatchValidator.validate(batch, MIB, BatchValidator.Limits.at(0))))
+    assertThat(rejection(() -> BatchReader.records(batch, MIB))).isNotNull();
+    assertThat(rejection(() -> ControlBatch.decode(batch))).isNotNull();
+    assertThat(rejection(() -> BatchValidator.validate(batch, MIB, BatchValidator.Limits.at(0))))
         .isNotNull();
   }
 
-  private static void readOrRefuse(ByteBuffer batch) {
-    InvalidBatchException e = refusal(() -> BatchReader.records(batch, 64 << 10));
+  private static void readOrReject(ByteBuffer batch) {
+    InvalidBatchException e = rejection(() -> BatchReader.records(batch, 64 << 10));
     if (e != null) {
       assertThat(e.code()).isEqualTo(ErrorCode.UNREADABLE_BATCH);
       assertThat(e.nextOffset()).isEqualTo(BatchHeader.read(batch, 0).nextOffset());
@@ -128,7 +134,7 @@ class RecordBatchProperties {
     void run() throws InvalidBatchException;
   }
 
-  private static InvalidBatchException refusal(Step step) {
+  private static InvalidBatchException rejection(Step step) {
     try {
       step.run();
       return null;

@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
 import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.DirectoryLock;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
@@ -245,7 +246,7 @@ public final class LocalCluster {
   private void prepareDataDirectory(Member member) throws IOException {
     int id = member.id();
     Path data = home.dataDirectory(id);
-    deleteWipedData(id);
+    finishWipe(id);
     if (!member.formatted()) {
       Files.createDirectories(data.getParent());
       if (!DataDirectory.isFormatted(disk, data)) {
@@ -339,24 +340,31 @@ public final class LocalCluster {
       releaseReserveIfFull(data);
       // Record the wipe first, so that an empty directory is never formatted as an initial voter.
       save(file.with(new Member(id, member.host(), member.port(), false, true)));
-      // Rename before deleting, so that a crash cannot leave half a data directory in place.
-      deleteWipedData(id);
-      Files.move(data, wipedDirectory(id));
-      deleteWipedData(id);
+      // The marker lets the next start finish the wipe after a crash.
+      disk.createDirectory(wipeMarker(id));
+      finishWipe(id);
     }
   }
 
-  private Path wipedDirectory(int id) {
-    return home.brokerDirectory(id).resolve("data.wiped");
+  private Path wipeMarker(int id) {
+    return home.brokerDirectory(id).resolve("wiping");
   }
 
-  private void deleteWipedData(int id) throws IOException {
-    if (Files.exists(wipedDirectory(id))) {
-      try (Stream<Path> paths = Files.walk(wipedDirectory(id))) {
-        for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
-          Files.delete(path);
+  /** Empties the data directory in place, because it may be the root of a mounted volume. */
+  private void finishWipe(int id) throws IOException {
+    if (disk.exists(wipeMarker(id))) {
+      for (Path entry : disk.list(home.dataDirectory(id))) {
+        if (!entry.endsWith(DataLayout.LOST_AND_FOUND)) {
+          try (Stream<Path> paths = Files.walk(entry)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+              Files.delete(path);
+            }
+          }
         }
       }
+      disk.syncDirectory(home.dataDirectory(id));
+      disk.delete(wipeMarker(id));
+      disk.syncDirectory(home.brokerDirectory(id));
     }
   }
 

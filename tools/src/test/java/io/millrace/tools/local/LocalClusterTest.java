@@ -232,12 +232,13 @@ class LocalClusterTest {
     Files.createDirectories(identity.getParent());
     Files.writeString(identity, "identity");
     markFormatted(cluster, 2);
-    Files.createDirectories(home.brokerDirectory(2).resolve("data.wiped").resolve("leftover"));
+    Files.createDirectories(home.dataDirectory(2).resolve("lost+found"));
+    Files.createDirectories(home.dataDirectory(2).resolve("raft/meta"));
 
     LocalCluster.open(home).wipe(2);
 
-    assertThat(home.dataDirectory(2)).doesNotExist();
-    assertThat(home.brokerDirectory(2).resolve("data.wiped")).doesNotExist();
+    assertThat(home.dataDirectory(2).toFile().list()).containsExactly("lost+found");
+    assertThat(home.brokerDirectory(2).resolve("wiping")).doesNotExist();
     ClusterFile file = LocalCluster.open(home).file();
     assertThat(file.member(2).formatted()).isFalse();
     assertThat(file.member(2).joins()).isTrue();

@@ -255,7 +255,11 @@ class LogCommandTest {
     Path data = home.resolve("data");
     BrokerStorage.format(new LocalDisk(), data, "shop", 1, List.of(1));
     Path raft = data.resolve("raft");
-    try (HardStateStore votes = HardStateStore.open(new LocalDisk(), raft, new BrokerExecutors(1, new FatalErrorHandler(Assertions::fail)))) {
+    try (HardStateStore votes =
+        HardStateStore.open(
+            new LocalDisk(),
+            raft,
+            new BrokerExecutors(1, new FatalErrorHandler(Assertions::fail)))) {
       votes.saveVote("meta-shop", 7, "b1:0:0");
       votes.saveVote("t-x-0", 3, "");
     }
@@ -279,9 +283,9 @@ class LogCommandTest {
     Map<Path, State> before = files(log);
 
     for (String command : List.of("dump", "verify")) {
-      TestTerminal.Finished refused = run("log", command, file.toString());
-      assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);
-      assertThat(refused.errorLines())
+      TestTerminal.Finished rejected = run("log", command, file.toString());
+      assertThat(rejected.exitCode()).isEqualTo(ExitCodes.FAILED);
+      assertThat(rejected.errorLines())
           .containsExactly(
               "millrace: "
                   + file
@@ -296,10 +300,10 @@ class LogCommandTest {
   @Test
   void rejectsUnrelatedFiles() throws IOException {
     Path notes = Files.writeString(home.resolve("notes.txt"), "hello");
-    TestTerminal.Finished refused = run("log", "dump", notes.toString());
-    assertThat(refused.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(refused.errorLines()).hasSize(1);
-    assertThat(refused.err()).contains(notes + " is not a segment (*.log), hard state file");
+    TestTerminal.Finished rejected = run("log", "dump", notes.toString());
+    assertThat(rejected.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(rejected.errorLines()).hasSize(1);
+    assertThat(rejected.err()).contains(notes + " is not a segment (*.log), hard state file");
 
     Path missing = home.resolve("missing");
     assertThat(run("log", "verify", missing.toString()).err())

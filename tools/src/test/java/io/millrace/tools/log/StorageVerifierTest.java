@@ -186,12 +186,12 @@ class StorageVerifierTest extends SegmentFixture {
   @Test
   void reportsNewerFormat() throws Exception {
     byte[] content = disk.content(closed()).clone();
-    int headBytes = (int) BatchHeader.sizeInBytes(ByteBuffer.wrap(content), 0);
-    ByteBuffer batch = ByteBuffer.wrap(content, 0, headBytes).slice();
+    int headerBytes = (int) BatchHeader.sizeInBytes(ByteBuffer.wrap(content), 0);
+    ByteBuffer batch = ByteBuffer.wrap(content, 0, headerBytes).slice();
     byte[] value = ControlBatch.decode(batch).value().toByteArray();
     value[1] = 2;
     ByteBuffer head = ControlBatch.encode(ControlType.SEGMENT_HEADER.code(), value);
-    ByteBuffer.wrap(content).put(0, head, 0, headBytes);
+    ByteBuffer.wrap(content).put(0, head, 0, headerBytes);
     replace(closed(), content);
     Map<Path, ByteBuffer> before = disk.allContent();
 

@@ -17,7 +17,7 @@ import java.util.zip.CRC32C;
  */
 public final class SegmentScanner {
 
-  /** What the scanner found at the cursor. Only {@code ENTRY} advances it. */
+  /** The kind of data at the cursor. Only {@code ENTRY} advances it. */
   public enum Result {
     /** A valid log entry. */
     ENTRY,

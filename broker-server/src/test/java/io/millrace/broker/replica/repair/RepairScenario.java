@@ -37,7 +37,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /** Repairs a faulty replica across any number of crashes and verifies the result. */
-final class RepairScenario implements KillPoints.Life {
+final class RepairScenario implements KillPoints.Scenario {
 
   /** The injected fault. */
   enum Kind {
