@@ -11,9 +11,6 @@ import java.util.List;
  */
 public interface RaftGroup {
 
-  /** Returns the name used in logs and errors, such as {@code orders-2}. */
-String name();
-
   /**
    * Returns whether this replica is the elected leader. Its state machine is up to date only after
    * {@link ReplicaStateMachine#leaderStarted}.
@@ -41,8 +38,6 @@ String name();
    */
   void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback);
 
-  long appliedIndex();
-
   /** Returns the broker ids of the voters in this replica's latest configuration. */
   List<Integer> memberBrokers();
 
@@ -54,12 +49,4 @@ String name();
 
   /** Reports log corruption. The replica stops and is repaired from its peers. */
   void reportCorruption(CorruptLogException corruption);
-
-  /**
-   * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership
-   * callbacks report the outcome.
-   *
-   * @return false if the transfer did not start, for example because the target is lagging
-   */
-  boolean transferLeadership(int toBrokerId);
 }

@@ -367,7 +367,7 @@ public final class Replica implements RaftGroup {
     }
   }
 
-  @Override
+  /** Returns the name used in logs and errors, such as {@code orders-2}. */
   public String name() {
     return spec.displayName();
   }
@@ -446,7 +446,7 @@ public final class Replica implements RaftGroup {
     }
   }
 
-  @Override
+  /** Returns the index of the last applied data entry. */
   public long appliedIndex() {
     return bridge.appliedIndex();
   }
@@ -459,7 +459,12 @@ public final class Replica implements RaftGroup {
     return members.isCaughtUp(brokerId, appliedIndex());
   }
 
-  @Override
+  /**
+   * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership
+   * callbacks report the outcome.
+   *
+   * @return false if the transfer did not start, for example because the target is lagging
+   */
   public boolean transferLeadership(int toBrokerId) {
     return canTransferTo(toBrokerId) && members.transferLeadership(toBrokerId);
   }

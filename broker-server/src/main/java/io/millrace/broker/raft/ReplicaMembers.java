@@ -165,7 +165,7 @@ public final class ReplicaMembers {
             < MAX_LAG_ENTRIES;
   }
 
-  /** See {@link RaftGroup#transferLeadership}. */
+  /** See {@link Replica#transferLeadership}. */
   boolean transferLeadership(int toBrokerId) {
     PeerId to = voterOn(toBrokerId);
     if (to == null) {

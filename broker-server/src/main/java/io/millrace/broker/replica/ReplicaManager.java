@@ -257,8 +257,14 @@ public final class ReplicaManager implements AutoCloseable {
     Runnable guarded =
         () -> {
           synchronized (slot) {
-            if (slot.state == from) {
-              action.run();
+            try {
+              if (slot.state == from) {
+                action.run();
+              }
+            } catch (RuntimeException e) {
+              // Transitions handle all expected failures. This one left the slot in an unknown
+              // state.
+              context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), e);
             }
           }
         };

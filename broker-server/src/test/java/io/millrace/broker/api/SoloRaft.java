@@ -79,11 +79,6 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   }
 
   @Override
-  public String name() {
-    return "solo";
-  }
-
-  @Override
   public boolean isLeader() {
     return leading;
   }
@@ -103,10 +98,7 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
     return leading;
   }
 
-  @Override
-  public long appliedIndex() {
-    return log.lastIndex();
-  }
+
 
   @Override
   public List<Integer> memberBrokers() {
@@ -121,11 +113,6 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   @Override
   public void reportCorruption(CorruptLogException corruption) {
     throw new AssertionError(corruption);
-  }
-
-  @Override
-  public boolean transferLeadership(int toBrokerId) {
-    return false;
   }
 
   @Override

@@ -114,11 +114,6 @@ public final class FakeCluster {
     }
 
     @Override
-    public String name() {
-      return MetadataGroup.NAME;
-    }
-
-    @Override
     public boolean isLeader() {
       return leader == self.id();
     }
@@ -148,10 +143,7 @@ public final class FakeCluster {
       scheduler.schedule(1, FakeCluster.this::commit);
     }
 
-    @Override
-    public long appliedIndex() {
-      return applied;
-    }
+
 
     @Override
     public List<Integer> memberBrokers() {
@@ -166,11 +158,6 @@ public final class FakeCluster {
     @Override
     public void reportCorruption(CorruptLogException corruption) {
       throw new AssertionError(corruption);
-    }
-
-    @Override
-    public boolean transferLeadership(int toBrokerId) {
-      return false;
     }
   }
 

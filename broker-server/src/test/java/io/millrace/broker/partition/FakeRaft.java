@@ -119,8 +119,7 @@ final class FakeRaft implements RaftGroup {
     corruptions.add(corruption);
   }
 
-  @Override
-  public boolean transferLeadership(int toBrokerId) {
+  boolean transferLeadership(int toBrokerId) {
     beginTransfer();
     return true;
   }
@@ -230,10 +229,7 @@ final class FakeRaft implements RaftGroup {
     return proposals;
   }
 
-  @Override
-  public String name() {
-    return "fake";
-  }
+
 
   @Override
   public boolean isLeader() {
@@ -255,10 +251,7 @@ final class FakeRaft implements RaftGroup {
     return leader && quorumContact;
   }
 
-  @Override
-  public long appliedIndex() {
-    return committed.size();
-  }
+
 
   @Override
   public List<Integer> votersLowOnSpace() {

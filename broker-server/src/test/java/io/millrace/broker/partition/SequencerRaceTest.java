@@ -62,11 +62,6 @@ class SequencerRaceTest {
     }
 
     @Override
-    public String name() {
-      return "eager";
-    }
-
-    @Override
     public boolean isLeader() {
       return true;
     }
@@ -86,10 +81,7 @@ class SequencerRaceTest {
       return true;
     }
 
-    @Override
-    public long appliedIndex() {
-      return 0;
-    }
+
 
     @Override
     public List<Integer> memberBrokers() {
@@ -104,11 +96,6 @@ class SequencerRaceTest {
     @Override
     public void reportCorruption(CorruptLogException corruption) {
       throw new AssertionError(corruption);
-    }
-
-    @Override
-    public boolean transferLeadership(int toBrokerId) {
-      return false;
     }
   }
 

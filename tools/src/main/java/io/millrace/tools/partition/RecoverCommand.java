@@ -104,7 +104,7 @@ final class RecoverCommand implements Callable<Integer> {
   record Group(String topic, int partition) {
     @Override
     public String toString() {
-      return topic.isEmpty() ? "metadata group" : topic + "-" + partition;
+      return topic.isEmpty() ? "metadata group" : topic + "/" + partition;
     }
   }
 

@@ -31,7 +31,6 @@ public final class CheckpointStore {
 
   private static final int MAGIC = 0x4D524350;
   public static final short FORMAT_VERSION = 1;
-  public static final int NO_FORMAT = FileHeader.NONE;
 
   private static final String[] NAMES = {"checkpoint.0", "checkpoint.1"};
 
@@ -81,7 +80,7 @@ public final class CheckpointStore {
     return Stream.of(NAMES).map(directory::resolve).toList();
   }
 
-  /** Returns a file's format version, or {@link #NO_FORMAT} if it has no valid header. */
+  /** Returns a file's format version, or -1 if it has no valid header. */
   public static int formatOf(Disk disk, Path path) throws IOException {
     return FileHeader.read(disk, path, MAGIC);
   }

@@ -1,10 +1,8 @@
 package io.millrace.broker.raft.storage;
 
-import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.raft.message.GroupRecord;
-import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -27,18 +25,16 @@ public final class HardStateFile implements AutoCloseable {
   static final int MAGIC = 0x4D52564A;
   static final short VERSION = 1;
   static final int FILE_HEADER_BYTES = FileHeader.BYTES;
-  static final int RECORD_HEADER_BYTES = ChecksummedRecord.HEADER_BYTES;
   static final int PREALLOCATED_BYTES = 1024 * 1024;
-  
 
   /**
    * The result of reading one copy.
- *
- * @param records the leading valid records
- * @param end the position after the last valid record
- * @param clean whether only zeros follow that position
- * @param readable whether the file exists and has a valid header
- */
+   *
+   * @param records the leading valid records
+   * @param end the position after the last valid record
+   * @param clean whether only zeros follow that position
+   * @param readable whether the file exists and has a valid header
+   */
   public record Content(List<GroupRecord> records, long end, boolean clean, boolean readable) {
     static final Content UNREADABLE = new Content(List.of(), 0, false, false);
 
@@ -111,21 +107,21 @@ public final class HardStateFile implements AutoCloseable {
    */
   public static Content read(Disk disk, Path path) throws IOException {
     ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, VERSION);
-if (body == null) { return Content.UNREADABLE; }
-List<GroupRecord> records = new ArrayList<>();
-while (true) {
-int end = body.position();
-GroupRecord record = ChecksummedRecord.read(body, GroupRecord.parser());
-if (record == null || (!records.isEmpty() && record.getSequence() != records.get(0).getSequence() + records.size())) {
-return new Content(records, end, onlyZeros(body, end), true);
-}
-records.add(record);
-}
+    if (body == null) {
+      return Content.UNREADABLE;
+    }
+    List<GroupRecord> records = new ArrayList<>();
+    while (true) {
+      int end = body.position();
+      GroupRecord record = ChecksummedRecord.read(body, GroupRecord.parser());
+      if (record == null
+          || (!records.isEmpty()
+              && record.getSequence() != records.get(0).getSequence() + records.size())) {
+        return new Content(records, end, onlyZeros(body, end), true);
+      }
+      records.add(record);
+    }
   }
-
-
-
-
 
   private static boolean onlyZeros(ByteBuffer all, int from) {
     for (int i = from; i < all.limit(); i++) {
@@ -137,12 +133,11 @@ records.add(record);
   }
 
   static ByteBuffer encode(List<GroupRecord> records) {
-    ByteBuffer out = ByteBuffer.allocate(records.stream().mapToInt(ChecksummedRecord::sizeOf).sum());
-records.forEach(record -> ChecksummedRecord.put(out, record));
-return out.flip();
+    ByteBuffer out =
+        ByteBuffer.allocate(records.stream().mapToInt(ChecksummedRecord::sizeOf).sum());
+    records.forEach(record -> ChecksummedRecord.put(out, record));
+    return out.flip();
   }
-
-
 
   boolean hasSpaceFor(int bytes) {
     return end + bytes <= size;

@@ -136,6 +136,7 @@ public final class SegmentLogStorage implements LogStorage {
   }
 
   @Override
+  @SuppressWarnings("deprecation") // Still abstract in LogStorage.
   public long getTerm(long index) {
     long term = log.termAt(index);
     if (term == 0) {

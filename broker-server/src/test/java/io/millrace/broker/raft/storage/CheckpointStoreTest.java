@@ -114,7 +114,7 @@ class CheckpointStoreTest {
     assertThatThrownBy(again::copyNewest)
         .isInstanceOf(IOException.class)
         .hasMessageContaining("checkpoint.1")
-        .hasMessageContaining("CRC");
+        .hasMessageContaining("is missing or corrupt");
     assertThat(again.oldestIndex()).isEqualTo(20);
     assertThat(CheckpointStore.open(disk, directory).checkpoints()).containsExactly(checkpoint(20));
   }
