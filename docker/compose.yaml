@@ -1,19 +1,18 @@
 # Three brokers, from this directory:
 #
 #   docker compose build
-#   for i in 1 2 3; do docker compose run --rm format-$i; done     # once: makes the data directories
+#   for i in 1 2 3; do docker compose run --rm format-$i; done     # once: creates the data directories
 #   docker compose up -d
 #   docker compose run --rm command topic list
 #
-# The first format makes the secret that the brokers share, in a volume that all of them mount. On
-# several machines copy the file instead.
+# The first format creates the cluster secret in a volume that all brokers mount.
 #
-# The directories are made once and by hand: a broker that lost its volume must not come back as an
-# empty one that votes. Clients run in the network of this file, for the brokers advertise its names.
+# Formatting is a manual step, because a broker that lost its volume must not return as an empty
+# voter. The brokers advertise their service names, so clients must run in the Compose network.
 x-broker: &broker
   image: millrace
   restart: unless-stopped
-  # Time to hand over what it leads.
+  # Allows time for leadership transfers.
   stop_grace_period: 30s
 
 x-format: &format

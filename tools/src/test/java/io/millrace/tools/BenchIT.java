@@ -3,6 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -11,6 +12,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Short runs of the benchmarks that inject faults, against three broker processes. */
 @Timeout(180)
+@Tag("faults")
 class BenchIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
 

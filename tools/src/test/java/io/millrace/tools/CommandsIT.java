@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -71,6 +72,7 @@ class CommandsIT {
   }
 
   @Test
+  @Tag("faults")
   void deliversLinesOnceAndInOrderWhileLeadersAreKilled() throws Exception {
     cluster.succeed("topic", "create", "kills", "--partitions", "6", "--replicas", "3");
     String text = text(30_000);
@@ -287,6 +289,7 @@ class CommandsIT {
   }
 
   @Test
+  @Tag("faults")
   void wipedBrokerResyncs() {
     assertThat(cluster.fail("cluster", "wipe", "3")).contains("broker 3 is running; stop it first");
     cluster.succeed("topic", "create", "wiped-orders", "--partitions", "2");
@@ -337,6 +340,7 @@ class CommandsIT {
   }
 
   @Test
+  @Tag("faults")
   void loadVerifiesRecordsAcrossACrash() throws Exception {
     CompletableFuture<TestTerminal.Finished> load =
         CompletableFuture.supplyAsync(

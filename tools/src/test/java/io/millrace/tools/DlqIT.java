@@ -29,6 +29,7 @@ import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -82,6 +83,7 @@ class DlqIT {
   }
 
   @Test
+  @Tag("faults")
   void redrivePreservesKeyOrderAndRateWithoutDuplicates() {
     send("orders", 60, 7);
     kill("orders", 60);
@@ -291,6 +293,7 @@ class DlqIT {
   }
 
   @Test
+  @Tag("faults")
   void consumeWithoutAcksStopsAtThePrefetchLimit() {
     send("lines", 50, 5);
     assertThat(

@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -76,6 +77,7 @@ class ExitCodesIT {
 
   @Test
   @EnabledOnOs(OS.LINUX)
+  @Tag("faults")
   void unwrittenOutputIsNotCommitted() throws Exception {
     cluster.succeed("topic", "create", "full", "--partitions", "1");
     cluster.succeedWith("one\ntwo\n", "produce", "full");

@@ -17,12 +17,14 @@ import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Injects network faults between three broker processes. */
 @Timeout(180)
+@Tag("faults")
 class FaultsIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
   private static final List<String> REJECTIONS = new ArrayList<>();

@@ -23,6 +23,7 @@ import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -34,6 +35,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * may be lost, and the replica must repair itself.
  */
 @Timeout(240)
+@Tag("faults")
 class BitFlipIT extends DiskFaultCluster {
 
   private static final long SEED = Long.getLong("millrace.bitFlipSeed", System.nanoTime());

@@ -30,6 +30,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests consumer groups against real brokers. */
@@ -38,6 +39,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // Membership
 
   @Test
+  @Tag("faults")
   void handlerSlowerThanTheSessionTimeoutCausesNoRebalance() throws Exception {
     createTopic(2);
     produce(0, 4, 4);
@@ -77,6 +79,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   }
 
   @Test
+  @Tag("faults")
   void partitionsOfAKilledMemberMoveWithoutPausingOthers() throws Exception {
     createTopic(6);
     Map<Integer, Long> last = new ConcurrentHashMap<>();
@@ -267,6 +270,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // Brokers
 
   @Test
+  @Tag("faults")
   void brokerRestartsCauseNoLossOrDuplicates() throws Exception {
     createTopic(6);
     Subscription consumer = client.subscribe(config().workers(4).build(), this::see);

@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -69,6 +70,7 @@ class FastElectionIT {
 
   /** A vote needs four fsyncs. The next rank must not keep deposing the candidate meanwhile. */
   @Test
+  @Tag("faults")
   void replacesKilledLeaderWithSlowDisks() throws Exception {
     RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
@@ -79,6 +81,7 @@ class FastElectionIT {
   }
 
   @Test
+  @Tag("faults")
   void replacesIsolatedLeader() throws Exception {
     RecordMetadata before = produce("before");
     int leader = cluster.leaderOf(TOPIC, 0);
@@ -133,6 +136,7 @@ class FastElectionIT {
   }
 
   @Test
+  @Tag("faults")
   void majorityElectsQuicklyAfterFullRestart() throws Exception {
     RecordMetadata before = produce("before");
     for (int id : cluster.ids()) {

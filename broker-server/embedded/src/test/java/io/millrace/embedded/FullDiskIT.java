@@ -35,6 +35,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -75,6 +76,7 @@ class FullDiskIT {
   }
 
   @Test
+  @Tag("faults")
   void rejectsRecordsBeforeDiskFillsAndResumesAfterTopicDeletion() throws Exception {
     int acknowledged = produceUntilRejected(TOPIC);
     assertThat(acknowledged).isGreaterThan(100);
@@ -93,6 +95,7 @@ class FullDiskIT {
 
   /** Another process fills the disk completely. */
   @Test
+  @Tag("faults")
   void resumesAfterForeignFileIsDeleted() throws Exception {
     produce(TOPIC, 50);
     long reserve = reserveBytes(1);
@@ -129,6 +132,7 @@ class FullDiskIT {
    * No fsync failed, so earlier writes must not be truncated. A single replica exposes any loss.
    */
   @Test
+  @Tag("faults")
   void failedWriteLosesNoAcknowledgedRecordWithFsyncOs() throws Exception {
     String topic = "loose";
     try (MillraceClient client = connect()) {
@@ -212,6 +216,7 @@ class FullDiskIT {
   }
 
   @Test
+  @Tag("faults")
   void leaderRejectsRecordsWhileFollowersAreFull() throws Exception {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
@@ -225,6 +230,7 @@ class FullDiskIT {
 
   /** The leader accepts records before it learns that the followers' disks are full. */
   @Test
+  @Tag("faults")
   void unreplicatedRecordsDoNotBlockDeletion() throws Exception {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);

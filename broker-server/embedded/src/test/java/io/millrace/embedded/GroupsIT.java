@@ -59,6 +59,7 @@ import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -379,6 +380,7 @@ class GroupsIT {
   }
 
   @Test
+  @Tag("faults")
   void reassignsKilledMembersPartitionsWithoutPausingOthers() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
     for (int i = 0; i < 3; i++) {
@@ -429,6 +431,7 @@ class GroupsIT {
   }
 
   @Test
+  @Tag("faults")
   void nothingIsSkippedWhileMembersComeAndGo() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
     Random random = new Random(7);
@@ -526,6 +529,7 @@ class GroupsIT {
   }
 
   @Test
+  @Tag("faults")
   void emptyLongPollsWriteNothingAndGroupOffsetsArePaged() throws Exception {
     long hour = 3_600_000;
     create(

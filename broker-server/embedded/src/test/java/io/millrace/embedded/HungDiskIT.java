@@ -16,6 +16,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -25,6 +26,7 @@ import org.junit.jupiter.api.Timeout;
  * threads.
  */
 @Timeout(180)
+@Tag("faults")
 class HungDiskIT extends DiskFaultCluster {
 
   private static final TopicPartition ORDERS = new TopicPartition("orders", 0);

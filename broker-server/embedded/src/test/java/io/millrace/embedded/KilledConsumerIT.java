@@ -14,11 +14,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Kills a consumer process with SIGKILL. */
 @Timeout(120)
+@Tag("faults")
 class KilledConsumerIT extends ConsumerGroupFixture {
 
   private Process start(AckMode mode, int commitIntervalMillis, int hangsAt) throws IOException {

@@ -30,6 +30,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -151,6 +152,7 @@ class MembershipIT {
 
   /** Kills the leader, each follower and a joining replica in turn. */
   @Test
+  @Tag("faults")
   void reassignmentSurvivesACrashOfAnyBroker() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       create(cluster, "orders", 1, 3);
@@ -181,6 +183,7 @@ class MembershipIT {
   }
 
   @Test
+  @Tag("faults")
   void cancelsAReassignment() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       create(cluster, "orders", 1, 3);
@@ -203,6 +206,7 @@ class MembershipIT {
   }
 
   @Test
+  @Tag("faults")
   void reassignsASingleReplica() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
@@ -225,6 +229,7 @@ class MembershipIT {
 
   /** Moves a replica away and back. */
   @Test
+  @Tag("faults")
   void returningReplicaGetsANewIdx() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);
@@ -274,6 +279,7 @@ class MembershipIT {
   }
 
   @Test
+  @Tag("faults")
   void addsAndDecommissionsBrokers() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "orders", 4, 3);
@@ -306,6 +312,7 @@ class MembershipIT {
   }
 
   @Test
+  @Tag("faults")
   void decommissionShrinksTheMetadataGroup() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
       cluster.await("all brokers", 30_000, () -> state(cluster).brokers().size() == 5);
@@ -340,6 +347,7 @@ class MembershipIT {
 
   /** After a full stop, the wiped broker starts first and must wait. */
   @Test
+  @Tag("faults")
   void wipedBrokerCannotFormAClusterAlone() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "orders", 1, 3);
@@ -364,6 +372,7 @@ class MembershipIT {
 
   /** A leaderless partition may still hold the group's offsets. */
   @Test
+  @Tag("faults")
   void groupDeletionFailsWhileAPartitionIsLeaderless() throws Exception {
     try (EmbeddedCluster cluster = start(3)) {
       create(cluster, "single", 1, 1);

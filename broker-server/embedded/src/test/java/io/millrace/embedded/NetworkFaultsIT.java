@@ -33,6 +33,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -199,6 +200,7 @@ class NetworkFaultsIT {
 
   @ParameterizedTest
   @EnumSource(Cut.class)
+  @Tag("faults")
   void survivesAOneWayPartition(Cut cut) throws Exception {
     try (SteadyLoad load = new SteadyLoad(client, TOPIC)) {
       awaitAck(load, load.next());
@@ -237,6 +239,7 @@ class NetworkFaultsIT {
   @EnumSource(
       value = ReplicaRole.class,
       names = {"ROLE_FOLLOWER", "ROLE_LEADER"})
+  @Tag("faults")
   void toleratesASlowAndLossyBroker(ReplicaRole role) throws Exception {
     try (SteadyLoad load = new SteadyLoad(client, TOPIC)) {
       awaitAck(load, load.next());

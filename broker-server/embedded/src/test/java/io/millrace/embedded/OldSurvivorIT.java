@@ -20,11 +20,13 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Tests unsafe recovery from a survivor that is outdated or was never a voter. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
+@Tag("faults")
 class OldSurvivorIT {
 
   private static final Duration LIMIT = Duration.ofSeconds(60);

@@ -23,12 +23,14 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Corrupts the same entry on all replicas, so that only an operator can restore availability. */
 @Timeout(240)
+@Tag("faults")
 class PartitionSalvageIT {
 
   private static final long WAIT_MILLIS = 60_000;

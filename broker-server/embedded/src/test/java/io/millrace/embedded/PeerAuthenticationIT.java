@@ -33,6 +33,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -174,6 +175,7 @@ class PeerAuthenticationIT {
   }
 
   @Test
+  @Tag("faults")
   void requiresTlsBetweenBrokers() throws Exception {
     TestCertificates own = new TestCertificates(dir.resolve("own"));
     Map<Integer, PeerTlsFiles> files = new ConcurrentHashMap<>();

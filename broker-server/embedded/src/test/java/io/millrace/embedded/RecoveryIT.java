@@ -30,11 +30,13 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Tests the operator commands for unsafe recovery and replica rebuild. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
+@Tag("faults")
 class RecoveryIT {
 
   private static final Duration LIMIT = Duration.ofSeconds(60);

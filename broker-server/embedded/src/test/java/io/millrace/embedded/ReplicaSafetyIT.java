@@ -1,8 +1,8 @@
 package io.millrace.embedded;
-import io.millrace.broker.common.TestExecutors;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.BrokerStorage;
@@ -30,6 +30,7 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -67,6 +68,7 @@ class ReplicaSafetyIT {
 
   /** Without AppendEntriesGuard, JRaft would acknowledge entries that differ on broker 3. */
   @Test
+  @Tag("faults")
   void divergedReplicaStopsInsteadOfAcknowledging() throws Exception {
     produce("before", 5);
     stopAll(1, 2, 3);
@@ -165,6 +167,7 @@ class ReplicaSafetyIT {
 
   /** A replica whose vote is unknown must rejoin under a new peer id. */
   @Test
+  @Tag("faults")
   void replacesReplicaWithoutDirectoryAndHardState() throws Exception {
     long end = produce("some", 20).offset() + 1;
     cluster.stop(2);
@@ -178,6 +181,7 @@ class ReplicaSafetyIT {
 
   /** Only brokers 1 and 2 acknowledged the records, so the group must wait for broker 1. */
   @Test
+  @Tag("faults")
   void replacementWaitsForReplicaWithAcknowledgedRecords() throws Exception {
     produce("some", 5);
     cluster.stop(3);
@@ -202,6 +206,7 @@ class ReplicaSafetyIT {
   }
 
   @Test
+  @Tag("faults")
   void replacesLostMajorityOnlyOnOperatorRequest() throws Exception {
     long end = produce("on all", 20).offset() + 1;
     cluster.await(
@@ -244,6 +249,7 @@ class ReplicaSafetyIT {
 
   /** Such a replica could vote twice in one term. */
   @Test
+  @Tag("faults")
   void replicaWithoutHardStateDoesNotStart() throws Exception {
     long end = produce("some", 20).offset() + 1;
     cluster.stop(2);
@@ -275,7 +281,9 @@ class ReplicaSafetyIT {
     Path lost = partitionDirectory(broker);
     try (HardStateStore votes =
         HardStateStore.open(
-            new LocalDisk(), cluster.dataDirectory(broker).resolve("raft"), TestExecutors.of(broker))) {
+            new LocalDisk(),
+            cluster.dataDirectory(broker).resolve("raft"),
+            TestExecutors.of(broker))) {
       String group = "t-" + lost.getFileName();
       assertThat(votes.contains(group)).isTrue();
       votes.remove(group);

@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -68,6 +69,7 @@ class ResyncIT extends DiskFaultCluster {
   }
 
   @Test
+  @Tag("faults")
   void restoresLostSegments() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
@@ -79,6 +81,7 @@ class ResyncIT extends DiskFaultCluster {
   }
 
   @Test
+  @Tag("faults")
   void restoresLostDirectory() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
@@ -96,6 +99,7 @@ class ResyncIT extends DiskFaultCluster {
   }
 
   @Test
+  @Tag("faults")
   void restoresDirectoryLostWhileRunning() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(100);
@@ -117,6 +121,7 @@ class ResyncIT extends DiskFaultCluster {
 
   /** The partition is unavailable until the other replica returns, but loses nothing. */
   @Test
+  @Tag("faults")
   void corruptTailWaitsForUnavailableReplica() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(300);
@@ -147,6 +152,7 @@ class ResyncIT extends DiskFaultCluster {
   }
 
   @Test
+  @Tag("faults")
   void survivesRepeatedCrashesDuringResync() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.ALWAYS);
     produce(400);
@@ -221,6 +227,7 @@ class ResyncIT extends DiskFaultCluster {
   }
 
   @Test
+  @Tag("faults")
   void treatsCorruptLastRunFileAsPowerLoss() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);
@@ -247,6 +254,7 @@ class ResyncIT extends DiskFaultCluster {
 
   /** No replica may vote, so the replicas must compare their logs without a leader. */
   @Test
+  @Tag("faults")
   void mostUpToDateLogWinsAfterTotalPowerLoss() throws Exception {
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(60);

@@ -34,6 +34,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -71,6 +72,7 @@ class RetentionIT {
   }
 
   @Test
+  @Tag("faults")
   void anIdleTopicIsEmptiedWithinTheStatedBoundOnEveryReplicaAndDisk() throws Exception {
     int retentionMillis = 10_000;
     create(
@@ -110,6 +112,7 @@ class RetentionIT {
   }
 
   @Test
+  @Tag("faults")
   void aCappedTopicKeepsItsSizeUnderLoad() throws Exception {
     long cap = 64L << 20;
     long segment = cap / 20;
@@ -227,6 +230,7 @@ class RetentionIT {
    * PrefixTruncator}.
    */
   @Test
+  @Tag("faults")
   void followerCatchesUpFromRetainedEntries() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 10_000);
@@ -252,6 +256,7 @@ class RetentionIT {
 
   /** A null snapshot or a missing entry would stop the leader. */
   @Test
+  @Tag("faults")
   void aFollowerThatIsTooFarBehindDoesNotHarmItsLeader() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(20, 10_000);
@@ -281,6 +286,7 @@ class RetentionIT {
   }
 
   @Test
+  @Tag("faults")
   void resyncsFollowerFromEmptyLog() throws Exception {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(20, 10_000);
@@ -303,6 +309,7 @@ class RetentionIT {
   }
 
   @Test
+  @Tag("faults")
   void emptiedLogElectsLeaderAfterEachRestart() throws Exception {
     create(TopicSpec.of(TOPIC, 1, 3));
     long end = 0;

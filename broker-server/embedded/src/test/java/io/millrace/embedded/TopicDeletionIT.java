@@ -13,12 +13,14 @@ import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Stops many Raft groups with requests in flight. Their shared peer connections must stay open. */
 @Timeout(180)
+@Tag("faults")
 class TopicDeletionIT {
 
   private static final int PARTITIONS = 60;
