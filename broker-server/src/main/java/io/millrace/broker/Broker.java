@@ -190,7 +190,7 @@ public final class Broker implements AutoCloseable {
     return api.status.gauges();
   }
 
-  /** Returns the metadata leader's broker id, or 0 if it is unknown. */
+  /** Returns the metadata leader that this broker follows, or 0 if it follows none. */
   public int metadataLeader() {
     return raft.metadataGroup.leader();
   }

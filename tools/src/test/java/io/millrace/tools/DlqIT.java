@@ -219,7 +219,8 @@ class DlqIT {
     assertThat(ofGroup(unsearched, "failing").get("state").getAsString()).isEqualTo("committed");
     assertThat(ofGroup(unsearched, "failing").get("detail").getAsString())
         .contains("not ruled out");
-    assertThat(unsearched.get("copiesSearch").getAsString()).contains("0 records looked at", "not");
+    assertThat(unsearched.get("copiesSearch").getAsString())
+        .contains("0 records searched", "skipped");
     assertThat(unsearched.get("copiesSearchComplete").getAsBoolean()).isFalse();
 
     cluster.succeed("dlq", "purge", "bills.failing.dlq", "--key", "k0");

@@ -56,8 +56,9 @@ public record StatusReport(
 
   static final String RETENTION_LEFT = "groups.retention.left.millis";
 
-  public int metadataLeader() {
-    return metadataGroup.leader();
+  /** Returns the metadata leader's broker id, or 0 if it is unknown. */
+  public int metadataLeader(int localBrokerId) {
+    return metadataGroup.isReady() ? localBrokerId : metadataGroup.leader();
   }
 
   public List<ReplicaStatus> replicas(String segmentsOf) {

@@ -7,12 +7,9 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
-import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RecoverGroupRequest;
-import java.io.IOException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
@@ -30,7 +27,6 @@ public record AdminApis(
     StatusReport status,
     NetworkFaults faults,
     ReplicaAdmin replicaAdmin,
-    
     Executor readers,
     Executor commandExecutor) {
 
@@ -54,7 +50,7 @@ public record AdminApis(
         .setVersion(version)
         .setPid(ProcessHandle.current().pid())
         .setUptimeMillis(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos))
-        .setMetadataLeader(status.metadataLeader())
+        .setMetadataLeader(status.metadataLeader(self.id()))
         .addAllReplicas(status.replicas(segmentsOf))
         .addAllGauges(status.gauges())
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
@@ -65,18 +61,16 @@ public record AdminApis(
 
   private void rebuildReplica(RequestContext request, Responder responder) {
     RebuildReplicaRequest header = request.header(RebuildReplicaRequest.parser());
-responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.rebuild(header)));
+    responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.rebuild(header)));
   }
 
   private void recoverGroup(RequestContext request, Responder responder) {
     RecoverGroupRequest header = request.header(RecoverGroupRequest.parser());
-responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.recover(header)));
+    responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.recover(header)));
   }
 
   private void salvage(RequestContext request, Responder responder) {
     PartitionSalvageRequest header = request.header(PartitionSalvageRequest.parser());
     responder.execute(commandExecutor, () -> responder.respond(replicaAdmin.salvage(header)));
   }
-
-
 }

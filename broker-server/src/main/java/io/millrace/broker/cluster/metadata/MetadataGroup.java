@@ -109,7 +109,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     return isReady() && group != null && group.hasQuorumContact();
   }
 
-  /** Returns the leader's broker id, or 0 if unknown. */
+  /** Returns the leader that this replica follows, or 0 if it knows none or is the leader. */
   public int leader() {
     return leader;
   }
