@@ -18,7 +18,7 @@ public final class FetchSlice {
   private final int bytes;
   private final long baseOffset;
   private final long nextOffset;
-  private final int lastTerm;
+
   private boolean released;
 
   FetchSlice(
@@ -26,18 +26,16 @@ public final class FetchSlice {
       List<FileCache.Handle> handles,
       int bytes,
       long baseOffset,
-      long nextOffset,
-      int lastTerm) {
+      long nextOffset) {
     this.regions = List.copyOf(regions);
     this.handles = handles;
     this.bytes = bytes;
     this.baseOffset = baseOffset;
     this.nextOffset = nextOffset;
-    this.lastTerm = lastTerm;
   }
 
   static FetchSlice empty(long offset) {
-    return new FetchSlice(List.of(), List.of(), 0, offset, offset, 0);
+    return new FetchSlice(List.of(), List.of(), 0, offset, offset);
   }
 
   public List<FileRange> regions() {
@@ -60,11 +58,6 @@ public final class FetchSlice {
   /** Returns the offset after the last batch, or the requested offset if the slice is empty. */
   public long nextOffset() {
     return nextOffset;
-  }
-
-  /** Returns the term of the last batch, or 0 if the slice is empty. */
-  public int lastTerm() {
-    return lastTerm;
   }
 
   public void release() {

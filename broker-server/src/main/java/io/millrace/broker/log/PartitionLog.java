@@ -157,11 +157,6 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
         });
   }
 
-  /** Like {@link #reset(long, long)}, continuing at the log end offset (at 0 for index 1). */
-  public void reset(long nextIndex) throws IOException {
-    reset(nextIndex, nextIndex == 1 ? 0 : logEndOffset());
-  }
-
   /**
    * Durably quarantines all segments and continues as an empty log at the given index and offset.
    *

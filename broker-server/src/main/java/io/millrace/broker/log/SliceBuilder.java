@@ -72,8 +72,8 @@ final class SliceBuilder {
       handles.forEach(FileCache.Handle::release);
       return FetchSlice.empty(offset);
     }
-    int lastTerm = (int) view.epochs().termOfOffset(nextOffset - 1);
-    return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset, lastTerm);
+
+    return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset);
   }
 
   private void addSegment(LogSegment next) throws IOException {

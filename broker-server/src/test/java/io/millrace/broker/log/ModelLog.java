@@ -206,7 +206,6 @@ final class ModelLog {
       }
       assertThat(slice.baseOffset()).as(what).isEqualTo(expected.get(0).baseOffset);
       assertThat(slice.nextOffset()).as(what).isEqualTo(expected.get(taken - 1).nextOffset);
-      assertThat(slice.lastTerm()).as(what).isEqualTo((int) expected.get(taken - 1).term);
     }
     slice.release();
   }

@@ -324,7 +324,7 @@ class PartitionLogFailureTest {
     lent.release();
     assertThatThrownBy(lent::release).isInstanceOf(IllegalStateException.class);
     log.append(List.of(new BatchEntry(100, 3, control(5, 5)), entry3(101)));
-    log.reset(1);
+    log.reset(1, 0);
     assertThat(log.logEndOffset()).isZero();
     log.append(entries(1, 1));
     log.close();

@@ -65,7 +65,6 @@ class PartitionLogProperties {
       assertThat(table.termAt(i + 1)).isEqualTo(termOf.get(i));
       assertThat(table.upTo(i + 1).termAt(i + 1)).isEqualTo(termOf.get(i));
       assertThat(table.from(i + 1, i * 10L).termAt(i + 1)).isEqualTo(termOf.get(i));
-      assertThat(table.termOfOffset(i * 10L + 9)).isEqualTo(termOf.get(i));
     }
     assertThat(table.termAt(0)).isZero();
   }

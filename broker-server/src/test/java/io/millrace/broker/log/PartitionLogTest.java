@@ -61,7 +61,7 @@ class PartitionLogTest {
             FetchSlice slice = log.slice(offset + 1, log.logEndOffset(), 1);
             assertThat(slice.baseOffset()).isEqualTo(offset);
             assertThat(slice.nextOffset()).isEqualTo(offset + 3);
-            assertThat(slice.lastTerm()).isEqualTo((int) entry.term());
+
             assertThat(bytesOf(slice)).isEqualTo(stored(entry.batch(), offset, entry.term()));
             slice.release();
             offset += 3;

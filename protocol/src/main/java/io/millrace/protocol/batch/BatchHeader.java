@@ -172,10 +172,6 @@ public record BatchHeader(
     return (attributes & CONTROL_BIT) != 0;
   }
 
-  public boolean isTransactional() {
-    return (attributes & TRANSACTIONAL_BIT) != 0;
-  }
-
   /** Returns null if the codec is unknown. */
   public Compression compression() {
     return Compression.of(attributes & CODEC_MASK);

@@ -40,11 +40,7 @@ public final class BatchWriter {
    *     exceed it
    */
   public BatchWriter(Compression compression, int maxBytes) {
-    this(compression, maxBytes, new byte[Math.max(BatchHeader.SIZE, firstCapacity(maxBytes))]);
-  }
 
-  /** Creates a writer that overwrites a recycled array. */
-  public BatchWriter(Compression compression, int maxBytes, byte[] buffer) {
     this.compression = Objects.requireNonNull(compression, "compression");
     if (maxBytes < BatchHeader.SIZE) {
       throw new IllegalArgumentException(
@@ -54,11 +50,7 @@ public final class BatchWriter {
               + BatchHeader.SIZE);
     }
     this.maxBytes = maxBytes;
-    this.buf = buffer.length < BatchHeader.SIZE ? new byte[firstCapacity(maxBytes)] : buffer;
-  }
-
-  private static int firstCapacity(int maxBytes) {
-    return Math.max(BatchHeader.SIZE, Math.min(maxBytes, FIRST_CAPACITY));
+    this.buf = new byte[Math.min(maxBytes, FIRST_CAPACITY)];
   }
 
   /** Returns an upper bound on the size of a batch that contains only this record. */
@@ -132,11 +124,6 @@ public final class BatchWriter {
     return end;
   }
 
-  /** Returns the capacity of the internal array, or 0 once it has been handed over. */
-  public int bufferBytes() {
-    return buf == null ? 0 : buf.length;
-  }
-
   /** Returns the largest timestamp so far, or -1. */
   public long maxTimestamp() {
     return maxTimestamp;
@@ -169,22 +156,7 @@ public final class BatchWriter {
         return finish(batch, size, compression, producerId, producerEpoch, baseSequence);
       }
     }
-    byte[] batch = buf;
-    buf = null;
-    return finish(batch, end, Compression.NONE, producerId, producerEpoch, baseSequence);
-  }
-
-  /**
-   * Hands over the internal array for reuse after {@link #build}. Returns null if the batch uses
-   * it.
-   */
-  public byte[] takeBuffer() {
-    if (!built) {
-      throw new IllegalStateException("the buffer is in use until the batch is built");
-    }
-    byte[] taken = buf;
-    buf = null;
-    return taken;
+    return finish(buf, end, Compression.NONE, producerId, producerEpoch, baseSequence);
   }
 
   /**

@@ -1,13 +1,10 @@
 package io.millrace.protocol.batch;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import io.millrace.common.ErrorCode;
-import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 
 /**
@@ -47,23 +44,7 @@ public final class ControlBatch {
   private ControlBatch() {}
 
   public static ByteBuffer encode(ControlType type, MessageLite value) {
-    int valueBytes = value.getSerializedSize();
-    ByteBuffer batch = allocate(type.code(), valueBytes);
-    try {
-      CodedOutputStream out =
-          CodedOutputStream.newInstance(batch.array(), batch.position(), valueBytes);
-      value.writeTo(out);
-      out.checkNoSpaceLeft();
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    }
-    return finish(batch);
-  }
-
-  public static ByteBuffer encode(short type, ByteString value) {
-    ByteBuffer batch = allocate(type, value.size());
-    value.copyTo(batch.array(), batch.position());
-    return finish(batch);
+    return encode(type.code(), value.toByteArray());
   }
 
   public static ByteBuffer encode(short type, byte[] value) {

@@ -54,7 +54,7 @@ class BatchHeaderTest {
     assertThat(BatchHeader.recordCount(buf, 3)).isEqualTo(header.recordCount());
     assertThat(BatchHeader.nextOffset(buf, 3)).isEqualTo(header.nextOffset());
     assertThat(BatchHeader.isControl(buf, 3)).isEqualTo(header.isControl());
-    assertThat(header.isTransactional()).isTrue();
+    assertThat(header.attributes() & BatchHeader.TRANSACTIONAL_BIT).isNotZero();
   }
 
   @Test

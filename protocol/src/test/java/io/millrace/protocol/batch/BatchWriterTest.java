@@ -58,28 +58,22 @@ class BatchWriterTest {
   @Test
   void arrayGrowsWithTheRecordsAndNotBeyondTheLimit() {
     BatchWriter writer = new BatchWriter(Compression.NONE, 131_072);
-    assertThat(writer.bufferBytes()).isEqualTo(4096);
     byte[] value = new byte[1000];
     while (writer.tryAppend(0, null, value, List.of())) {
-      assertThat(writer.bufferBytes()).isLessThanOrEqualTo(131_072);
+      assertThat(writer.estimatedBytes()).isLessThanOrEqualTo(131_072);
     }
     assertThat(writer.estimatedBytes()).isGreaterThan(130_000);
-    assertThat(writer.bufferBytes()).isEqualTo(131_072);
     ByteBuffer batch = writer.build(-1, (short) -1, -1);
     assertThat(batch.array()).hasSize(131_072);
     assertThat(batch.arrayOffset()).isZero();
-    assertThat(writer.bufferBytes()).isZero();
   }
 
   @Test
-  void handsOverArrayOfUncompressedBatch() {
-    byte[] buffer = new byte[5000];
-    BatchWriter writer = new BatchWriter(Compression.NONE, 5000, buffer);
+  void rejectsUseAfterBuild() {
+    BatchWriter writer = new BatchWriter(Compression.NONE, 5000);
     writer.tryAppend(0, utf8("k"), utf8("v"), List.of());
     ByteBuffer batch = writer.build(-1, (short) -1, -1);
-    assertThat(batch.array()).isSameAs(buffer);
     assertThat(batch.capacity()).isEqualTo(batch.limit());
-    assertThat(writer.takeBuffer()).isNull();
     assertThatThrownBy(() -> writer.tryAppend(0, null, null, List.of()))
         .isInstanceOf(IllegalStateException.class);
     assertThatThrownBy(() -> writer.build(-1, (short) -1, -1))
@@ -91,28 +85,10 @@ class BatchWriterTest {
       value = Compression.class,
       names = {"NONE"},
       mode = EnumSource.Mode.EXCLUDE)
-  void compressedBatchLeavesTheArrayForTheNextWriter(Compression codec)
-      throws InvalidBatchException {
-    byte[] dirty = new byte[10_000];
-    new Random(1).nextBytes(dirty);
-    BatchWriter writer = new BatchWriter(codec, 10_000, dirty);
-    assertThatThrownBy(writer::takeBuffer).isInstanceOf(IllegalStateException.class);
-    List<Input> inputs = TestBatches.sample();
-    inputs.forEach(in -> writer.tryAppend(in.timestamp(), in.key(), in.value(), in.headers()));
-    ByteBuffer batch = writer.build(3, (short) 0, 0);
+  void trimsArrayOfCompressedBatch(Compression codec) {
+    ByteBuffer batch = TestBatches.build(codec, TestBatches.sample());
     assertThat(BatchHeader.read(batch, 0).compression()).isEqualTo(codec);
-    assertThat(batch.array()).isNotSameAs(dirty);
-    assertThat(batch.array().length).isLessThan(writer.estimatedBytes());
-    byte[] taken = writer.takeBuffer();
-    assertThat(taken).isSameAs(dirty);
-    assertThat(writer.takeBuffer()).isNull();
-
-    BatchWriter next = new BatchWriter(Compression.NONE, 10_000, taken);
-    next.tryAppend(1, null, utf8("other"), List.of());
-    ByteBuffer second = next.build(-1, (short) -1, -1);
-    assertThat(BatchReader.records(batch, MIB)).isEqualTo(views(0, inputs));
-    assertThat(BatchReader.records(second, MIB))
-        .isEqualTo(views(0, List.of(new Input(1, null, utf8("other"), List.of()))));
+    assertThat(batch.array()).hasSize(batch.remaining());
   }
 
   @ParameterizedTest

@@ -3,7 +3,6 @@ package io.millrace.protocol.batch;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
-import com.google.protobuf.ByteString;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.RaftHeader;
@@ -68,7 +67,7 @@ class ControlBatchTest {
     byte[] value = new byte[size];
     Arrays.fill(value, (byte) 0x5A);
     ByteBuffer batch = ControlBatch.encode((short) 1007, value);
-    assertThat(ControlBatch.encode((short) 1007, ByteString.copyFrom(value))).isEqualTo(batch);
+
     ByteBuffer direct = ByteBuffer.allocateDirect(batch.remaining() + 5).position(5);
     direct.put(batch.duplicate()).position(5);
     assertThat(ControlBatch.decode(direct).value().toByteArray()).isEqualTo(value);

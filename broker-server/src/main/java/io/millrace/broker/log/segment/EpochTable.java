@@ -119,12 +119,6 @@ public final class EpochTable {
     return i < 0 ? 0 : terms[i];
   }
 
-  /** Returns the term of a record, or 0 if it precedes the table. */
-  public long termOfOffset(long offset) {
-    int i = floor(firstOffsets, offset);
-    return i < 0 ? 0 : terms[i];
-  }
-
   /** Returns the first offset of any later term, or else {@code logEndOffset}. */
   public long endOffsetOfTerm(long term, long logEndOffset) {
     int i = floor(terms, term);

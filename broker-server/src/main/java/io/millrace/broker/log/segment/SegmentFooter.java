@@ -61,11 +61,11 @@ public record SegmentFooter(
     for (int i = 0; i < count; i++) {
       value.putLong(epochs.term(i)).putLong(epochs.firstIndex(i)).putLong(epochs.firstOffset(i));
     }
-    int sizeOffset = value.position();
+    int sizePosition = value.position();
     value.putInt(0).putInt(MAGIC);
     int batchBytes =
         ControlBatch.encode(ControlType.SEGMENT_FOOTER.code(), value.array()).remaining();
-    value.putInt(sizeOffset, batchBytes);
+    value.putInt(sizePosition, batchBytes);
     ByteBuffer batch = ControlBatch.encode(ControlType.SEGMENT_FOOTER.code(), value.array());
     BatchHeader.patch(batch, nextOffset, SegmentHeader.NO_TERM);
     return batch;

@@ -94,8 +94,7 @@ class MetadataGroupTest {
 
   @Test
   void entriesOfAnotherKindStopTheReplica() {
-    ByteBuffer time =
-        ControlBatch.encode(ControlType.TIME.code(), ByteString.copyFromUtf8("whatever"));
+    ByteBuffer time = ControlBatch.encode(ControlType.TIME.code(), new byte[0]);
     assertThatThrownBy(() -> group.apply(1, 1, time, null))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("1003");
