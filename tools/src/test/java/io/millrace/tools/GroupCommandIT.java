@@ -145,6 +145,7 @@ class GroupCommandIT {
       assertThat(cluster.succeed("where", "stuck/0/3").out()).contains("the database is gone");
       assertThat(consumer.stats().handled()).isZero();
     }
+    cluster.succeed("group", "delete", "stuck", "--force");
   }
 
   @Test
@@ -171,5 +172,6 @@ class GroupCommandIT {
                   assertThat(cluster.run("group", "why", "typo").out())
                       .contains("idle, no partition", "topic 'jbos' does not exist"));
     }
+    cluster.succeed("group", "delete", "typo", "--force");
   }
 }
