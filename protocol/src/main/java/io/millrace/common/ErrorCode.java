@@ -1,11 +1,12 @@
 package io.millrace.common;
 
-import java.util.Arrays;
-import java.util.stream.Collectors;
-import java.util.Map;
 import static io.millrace.common.Outcome.DONE;
 import static io.millrace.common.Outcome.NOT_DONE;
 import static io.millrace.common.Outcome.UNKNOWN;
+
+import java.util.Arrays;
+import java.util.Map;
+import java.util.stream.Collectors;
 
 /**
  * The errors that Millrace reports, each with its {@link Outcome}, retriability and remedy.
@@ -106,9 +107,10 @@ public enum ErrorCode {
   INTERRUPTED(1006, UNKNOWN, false, "The wait was interrupted. The request may still complete."),
   UNREADABLE_BATCH(1008, NOT_DONE, false, "Raise the decompression limit, or seek past the batch.");
 
-  private static final Map<Integer, ErrorCode> BY_NUMBER = Arrays.stream(values()).collect(Collectors.toMap(ErrorCode::number, code -> code));
+  private static final Map<Integer, ErrorCode> BY_NUMBER =
+      Arrays.stream(values()).collect(Collectors.toMap(ErrorCode::number, code -> code));
 
-private final int number;
+  private final int number;
   private final Outcome outcome;
   private final boolean retriable;
   private final String advice;
@@ -121,12 +123,12 @@ private final int number;
   }
 
   /** Returns the number that identifies this error on the wire. */
-public int number() {
+  public int number() {
     return number;
   }
 
   /** Returns whether the request may have taken effect. */
-public Outcome outcome() {
+  public Outcome outcome() {
     return outcome;
   }
 

@@ -26,12 +26,12 @@ public class MillraceException extends RuntimeException {
   }
 
   /** Returns whether the failed request may have taken effect. */
-public Outcome outcome() {
+  public Outcome outcome() {
     return code.outcome();
   }
 
   /** Returns whether the same request can succeed later. */
-public boolean retriable() {
+  public boolean retriable() {
     return code.retriable();
   }
 

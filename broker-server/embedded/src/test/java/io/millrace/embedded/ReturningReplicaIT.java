@@ -15,7 +15,10 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Resyncs returning replicas under load. Each must end up identical to its peers and never hold more than two copies of the log. */
+/**
+ * Resyncs returning replicas under load. Each must end up identical to its peers and never hold
+ * more than two copies of the log.
+ */
 @Timeout(180)
 class ReturningReplicaIT extends DiskFaultCluster {
 

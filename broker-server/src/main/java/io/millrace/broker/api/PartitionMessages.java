@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import io.millrace.protocol.frame.Errors;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.GroupReply;
@@ -15,6 +14,7 @@ import io.millrace.broker.state.ProcessedOffsets;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;

@@ -20,7 +20,6 @@ import io.netty.util.Timer;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.function.Consumer;
-import org.junit.jupiter.api.condition.OS;
 
 /**
  * Passes the batches of a PRODUCE request to {@link Partition#append}, and responds when all have a

@@ -435,8 +435,7 @@ public final class Partition implements ReplicaStateMachine {
   // Lifecycle
 
   /**
-   * Rejects new batches until leadership starts again. Call this before {@link
-   * RaftGroup#transferLeadership}.
+   * Rejects new batches until leadership starts again. Call this before a leadership transfer.
    *
    * @return a future that completes when no proposal is in flight or leadership is lost
    */

@@ -6,7 +6,6 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiPredicate;
@@ -116,8 +115,6 @@ public final class FastElections implements AutoCloseable {
                 NO_BROKER,
                 START_TIMEOUT_MILLIS));
   }
-
-
 
   private void expedite(int deadBroker, int firstTimeoutMillis) {
     List<Replica> affected = new ArrayList<>();

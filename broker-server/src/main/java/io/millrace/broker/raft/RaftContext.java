@@ -1,6 +1,6 @@
 package io.millrace.broker.raft;
-import io.millrace.broker.common.BrokerExecutors;
 
+import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.PeerNetwork;

@@ -1,7 +1,8 @@
 package io.millrace.broker.raft;
+
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.log.PartitionLog;
 
 /**
  * The recovered files from which a {@link Replica} starts.

@@ -1,10 +1,11 @@
 package io.millrace.broker.raft;
+
+import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.log.FsyncPolicy;
-import java.util.List;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
 import java.nio.file.Path;
-import com.alipay.sofa.jraft.entity.PeerId;
+import java.util.List;
 
 /**
  * The identity and configuration of a local replica.
@@ -14,9 +15,18 @@ import com.alipay.sofa.jraft.entity.PeerId;
  * @param displayName its name in logs and errors, such as {@code orders-2}
  * @param directory the existing directory that holds the log and checkpoints
  * @param self this replica's peer id
- * @param initialVoters the group's first configuration. Only these replicas may start with an empty log; all others first copy the leader's log.
+ * @param initialVoters the group's first configuration. Only these replicas may start with an empty
+ *     log; all others first copy the leader's log.
  */
-public record ReplicaSpec(String name, String groupId, String displayName, Path directory, LogIdentity identity, LogConfig logConfig, PeerId self, List<PeerId> initialVoters) {
+public record ReplicaSpec(
+    String name,
+    String groupId,
+    String displayName,
+    Path directory,
+    LogIdentity identity,
+    LogConfig logConfig,
+    PeerId self,
+    List<PeerId> initialVoters) {
 
   public ReplicaSpec {
     initialVoters = List.copyOf(initialVoters);

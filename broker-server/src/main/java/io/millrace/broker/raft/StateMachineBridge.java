@@ -1,5 +1,4 @@
 package io.millrace.broker.raft;
-import java.nio.ByteBuffer;
 
 import com.alipay.sofa.jraft.Closure;
 import com.alipay.sofa.jraft.Iterator;
@@ -10,9 +9,9 @@ import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
-import com.google.protobuf.ByteString;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.transport.PeerIds;
+import java.nio.ByteBuffer;
 
 /**
  * Adapts JRaft's state machine callbacks to a {@link ReplicaStateMachine} and triggers checkpoints
@@ -38,18 +37,22 @@ final class StateMachineBridge extends StateMachineAdapter {
   private final Checkpointer checkpointer;
   private final Replica replica;
   private final StateMachineFactory observer;
-private final PrefixTruncator truncator;
+  private final PrefixTruncator truncator;
   private volatile long appliedIndex;
   private long appliedTerm;
 
-  StateMachineBridge(Replica replica, ReplicaStateMachine stateMachine, StateMachineFactory observer, Checkpointer checkpointer, PrefixTruncator truncator) {
-this.observer = observer; this.truncator = truncator;
+  StateMachineBridge(
+      Replica replica,
+      ReplicaStateMachine stateMachine,
+      StateMachineFactory observer,
+      Checkpointer checkpointer,
+      PrefixTruncator truncator) {
+    this.observer = observer;
+    this.truncator = truncator;
     this.replica = replica;
     this.stateMachine = stateMachine;
     this.checkpointer = checkpointer;
   }
-
-
 
   /** Returns the index of the last applied data entry. */
   long appliedIndex() {
@@ -57,30 +60,35 @@ this.observer = observer; this.truncator = truncator;
   }
 
   @Override
-public void onApply(Iterator iterator) {
-try { applyAll(iterator); } catch (RuntimeException | Error e) {
-// Never checkpoint partially updated state. JRaft stops the node.
-checkpointer.stop();
-if (e instanceof Error error) { replica.fatalError(error); }
-throw e;
-}
-}
+  public void onApply(Iterator iterator) {
+    try {
+      applyAll(iterator);
+    } catch (RuntimeException | Error e) {
+      // Never checkpoint partially updated state. JRaft stops the node.
+      checkpointer.stop();
+      if (e instanceof Error error) {
+        replica.fatalError(error);
+      }
+      throw e;
+    }
+  }
 
-private void applyAll(Iterator iterator) {
-long bytes = 0;
-while (iterator.hasNext()) {
-ByteBuffer batch = iterator.getData();
-ProposalCallback local = iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
-bytes += batch.remaining();
-stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
-appliedTerm = iterator.getTerm();
-appliedIndex = iterator.getIndex();
-iterator.next();
-}
-stateMachine.applyBatchEnd(appliedIndex);
-observer.entriesApplied();
-checkpointer.applied(appliedIndex, appliedTerm, bytes);
-}
+  private void applyAll(Iterator iterator) {
+    long bytes = 0;
+    while (iterator.hasNext()) {
+      ByteBuffer batch = iterator.getData();
+      ProposalCallback local =
+          iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
+      bytes += batch.remaining();
+      stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
+      appliedTerm = iterator.getTerm();
+      appliedIndex = iterator.getIndex();
+      iterator.next();
+    }
+    stateMachine.applyBatchEnd(appliedIndex);
+    observer.entriesApplied();
+    checkpointer.applied(appliedIndex, appliedTerm, bytes);
+  }
 
   /**
    * Restores the checkpoint before the node starts, because JRaft hangs if {@link #onSnapshotLoad}
@@ -102,13 +110,12 @@ checkpointer.applied(appliedIndex, appliedTerm, bytes);
     return true; // Already restored. JRaft needs only the index, term and configuration.
   }
 
-
-
   @Override
   public void onLeaderStart(long term) {
     if (replica.onLeaderStart(term)) {
       replica.setLeader(replica.brokerId());
-      stateMachine.leaderStarted(term); observer.leaderStarted(term);
+      stateMachine.leaderStarted(term);
+      observer.leaderStarted(term);
     }
   }
 
@@ -117,7 +124,8 @@ checkpointer.applied(appliedIndex, appliedTerm, bytes);
     boolean transfer = status.getRaftError() == RaftError.ETRANSFERLEADERSHIP;
     replica.setLeader(0);
     replica.onLeaderStop();
-    stateMachine.leaderStopped(transfer); observer.leaderStopped();
+    stateMachine.leaderStopped(transfer);
+    observer.leaderStopped();
   }
 
   @Override

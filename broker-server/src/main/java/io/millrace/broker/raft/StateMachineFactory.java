@@ -1,7 +1,11 @@
 package io.millrace.broker.raft;
+
 import io.millrace.broker.log.PartitionLog;
 
-/** Creates a new state machine each time a replica starts, and observes its lifecycle. Each notification follows the corresponding call to the state machine, and must not block. */
+/**
+ * Creates a new state machine each time a replica starts, and observes its lifecycle. Each
+ * notification follows the corresponding call to the state machine, and must not block.
+ */
 public interface StateMachineFactory {
 
   /** Creates the state machine. The node has not started, so it cannot accept proposals yet. */

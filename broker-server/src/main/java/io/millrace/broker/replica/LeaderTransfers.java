@@ -1,18 +1,17 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.common.BrokerExecutors;
 
-import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -46,13 +45,16 @@ public final class LeaderTransfers implements AutoCloseable {
   private final IntPredicate canLead;
   private final ScheduledExecutorService worker;
 
-  public LeaderTransfers(BrokerExecutors executors, LocalPartitions partitions, ReplicaManager replicas, IntPredicate canLead) {
+  public LeaderTransfers(
+      BrokerExecutors executors,
+      LocalPartitions partitions,
+      ReplicaManager replicas,
+      IntPredicate canLead) {
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
     this.replicas = replicas;
     this.canLead = canLead;
-    this.worker =
-        executors.newScheduler("leader-transfers", 1);
+    this.worker = executors.newScheduler("leader-transfers", 1);
   }
 
   public void start() {
@@ -80,25 +82,23 @@ public final class LeaderTransfers implements AutoCloseable {
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
     if (partition == null || replica == null || partition.leaderTerm() == 0) {
-      return rejected( "broker " + brokerId + " is not the leader");
+      return rejected("broker " + brokerId + " is not the leader");
     }
     if (!canLead.test(move.to())) {
       return rejected(
-              "broker "
-                  + move.to()
-                  + " is not connected to "
-                  + brokerId
-                  + ", or its disk is hung");
+          "broker " + move.to() + " is not connected to " + brokerId + ", or its disk is hung");
     }
     if (!replica.canTransferTo(move.to())) {
-      return rejected( "the replica on broker " + move.to() + " is lagging or offline");
+      return rejected("the replica on broker " + move.to() + " is lagging or offline");
     }
     return transfer(partition, replica, move.to());
   }
 
-  private static CompletableFuture<LeaderMover.Result> rejected(String reason) { return CompletableFuture.completedFuture(new LeaderMover.Result(false, reason)); }
+  private static CompletableFuture<LeaderMover.Result> rejected(String reason) {
+    return CompletableFuture.completedFuture(new LeaderMover.Result(false, reason));
+  }
 
-private CompletableFuture<LeaderMover.Result> transfer(
+  private CompletableFuture<LeaderMover.Result> transfer(
       Partition partition, Replica replica, int to) {
     return partition
         .closeForTransfer()
@@ -117,7 +117,9 @@ private CompletableFuture<LeaderMover.Result> transfer(
                   failure == null
                       ? "the Raft group rejected the transfer"
                       : "in-flight batches were not committed within " + DRAIN_MILLIS + " ms");
-            }, worker).whenComplete((result, failure) -> FatalErrorHandler.reportIfError(failure));
+            },
+            worker)
+        .whenComplete((result, failure) -> FatalErrorHandler.reportIfError(failure));
   }
 
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */

@@ -1,9 +1,6 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.replica.repair.NetworkRepairPeers;
-import io.millrace.broker.peer.PeerClient;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.controller.LedRaftGroups;
@@ -11,11 +8,12 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.raft.GroupMembers;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.replica.repair.NetworkRepairPeers;
 import io.millrace.protocol.message.ReplicaStateResponse;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -101,18 +99,23 @@ public final class LocalRaftGroups implements LedRaftGroups {
   @Override
   public CompletableFuture<List<MemberState>> queryMembers(
       RaftGroupId key, Collection<Integer> brokers) {
-    return queryReplicas(key, brokers).thenApply(states -> states.values().stream().map(LocalRaftGroups::toMemberState).toList());
-}
+    return queryReplicas(key, brokers)
+        .thenApply(states -> states.values().stream().map(LocalRaftGroups::toMemberState).toList());
+  }
 
-/** Returns the state of each reachable replica, in a mutable map ordered by broker id. */
-public CompletableFuture<Map<Integer, ReplicaStateResponse>> queryReplicas(RaftGroupId key, Collection<Integer> brokers) {
-return NetworkRepairPeers.queryStates(client, key.groupName(), brokers).thenApply(states -> {
-states.values().removeIf(state -> !state.getPresent());
-return states; });
-}
+  /** Returns the state of each reachable replica, in a mutable map ordered by broker id. */
+  public CompletableFuture<Map<Integer, ReplicaStateResponse>> queryReplicas(
+      RaftGroupId key, Collection<Integer> brokers) {
+    return NetworkRepairPeers.queryStates(client, key.groupName(), brokers)
+        .thenApply(
+            states -> {
+              states.values().removeIf(state -> !state.getPresent());
+              return states;
+            });
+  }
 
   private static MemberState toMemberState(ReplicaStateResponse state) {
-    
+
     return new MemberState(
         nameOf(PeerIds.parse(state.getReplica())),
         state.getVotes(),

@@ -1,23 +1,27 @@
 package io.millrace.broker.replica;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.ConcurrentHashMap;
+
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.util.HashMap;
-import java.io.IOException;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.Replica;
-import java.util.concurrent.ScheduledExecutorService;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
-import java.util.function.Supplier;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** Fsyncs the logs of topics with {@code fsync=interval}, and saves the recovery points of all logs once per second. A failed fsync stops its replica. Thread-safe. */
+/**
+ * Fsyncs the logs of topics with {@code fsync=interval}, and saves the recovery points of all logs
+ * once per second. A failed fsync stops its replica. Thread-safe.
+ */
 final class LogFlusher {
 
   private static final Logger LOG = LoggerFactory.getLogger(LogFlusher.class);
@@ -33,7 +37,10 @@ final class LogFlusher {
   /** Replicas whose last fsync is still running or started less than one interval ago. */
   private final Set<Replica> recentlySynced = ConcurrentHashMap.newKeySet();
 
-  LogFlusher(HardStateStore hardState, Supplier<List<Replica>> running, ScheduledExecutorService executor) {
+  LogFlusher(
+      HardStateStore hardState,
+      Supplier<List<Replica>> running,
+      ScheduledExecutorService executor) {
     this.hardState = hardState;
     this.running = running;
     this.executor = executor;
@@ -71,7 +78,8 @@ final class LogFlusher {
     } catch (IOException | RuntimeException e) {
       replica.storageFailed(e);
     }
-    executor.schedule(() -> recentlySynced.remove(replica), nextNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
+    executor.schedule(
+        () -> recentlySynced.remove(replica), nextNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
   }
 
   /** Saves the recovery points that have changed. On failure, the older ones remain valid. */

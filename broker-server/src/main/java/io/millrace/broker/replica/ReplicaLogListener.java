@@ -1,15 +1,17 @@
 package io.millrace.broker.replica;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.io.IOException;
+
 import io.millrace.broker.log.LogListener;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.io.IOException;
+import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Connects a replica's log to its hard state. Callbacks run on the log's writer thread. */
-record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable onRoll) implements LogListener {
+record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable onRoll)
+    implements LogListener {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLogListener.class);
 

@@ -1,18 +1,30 @@
 package io.millrace.broker.replica;
+
 import io.millrace.broker.common.Backoff;
-import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.StateMachineFactory;
+import io.millrace.broker.replica.repair.RepairJob;
 
-/** The state of one Raft group on this broker across restarts of its replica. Only {@link ReplicaManager} changes a slot, while holding its monitor. Volatile fields may be read without it. */
+/**
+ * The state of one Raft group on this broker across restarts of its replica. Only {@link
+ * ReplicaManager} changes a slot, while holding its monitor. Volatile fields may be read without
+ * it.
+ */
 final class ReplicaSlot {
 
   private static final long MIN_RESTART_DELAY_MILLIS = 500;
   private static final long MAX_RESTART_DELAY_MILLIS = 30_000;
 
   /** See {@link ReplicaManager} for the transitions. */
-  enum State { STARTING, RUNNING, BACKOFF, REPAIRING, OFFLINE, STOPPED }
+  enum State {
+    STARTING,
+    RUNNING,
+    BACKOFF,
+    REPAIRING,
+    OFFLINE,
+    STOPPED
+  }
 
   final ReplicaSpec spec;
 

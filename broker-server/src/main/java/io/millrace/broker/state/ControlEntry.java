@@ -68,6 +68,4 @@ public sealed interface ControlEntry {
             + " is not supported; upgrade this broker",
         null);
   }
-
-
 }

@@ -98,8 +98,6 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
     return leading;
   }
 
-
-
   @Override
   public List<Integer> memberBrokers() {
     return List.of(1);

@@ -143,8 +143,6 @@ public final class FakeCluster {
       scheduler.schedule(1, FakeCluster.this::commit);
     }
 
-
-
     @Override
     public List<Integer> memberBrokers() {
       return List.copyOf(nodes.keySet());

@@ -79,9 +79,7 @@ class DiskSpaceTest {
     assertThat(disk.content(RESERVE)).as("startup reserve").hasSize((int) (2 * MIB));
     assertThat(space.freeBytes()).isEqualTo(11 * MIB);
     space.check();
-    assertThat(space.level())
-        .as("level after releasing the reserve")
-        .isEqualTo(Level.CRITICAL);
+    assertThat(space.level()).as("level after releasing the reserve").isEqualTo(Level.CRITICAL);
     leave(20 * MIB);
     assertThat(space.level()).isEqualTo(Level.LOW);
     assertThat(disk.content(RESERVE)).hasSize((int) (2 * MIB));

@@ -1,17 +1,17 @@
 package io.millrace.broker.io;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 class WriteBufferPoolTest {
 
-@Test
-@Timeout(value = 10, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
-void failedAllocationDoesNotBlockLaterCallers() {
-WriteBufferPool pool = new WriteBufferPool(1, -1); // A negative size fails every allocation.
-assertThatThrownBy(pool::acquire).isInstanceOf(IllegalArgumentException.class);
-assertThatThrownBy(pool::acquire).isInstanceOf(IllegalArgumentException.class);
-}
+  @Test
+  @Timeout(value = 10, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+  void failedAllocationDoesNotBlockLaterCallers() {
+    WriteBufferPool pool = new WriteBufferPool(1, -1); // A negative size fails every allocation.
+    assertThatThrownBy(pool::acquire).isInstanceOf(IllegalArgumentException.class);
+    assertThatThrownBy(pool::acquire).isInstanceOf(IllegalArgumentException.class);
+  }
 }

@@ -12,7 +12,10 @@ import java.util.List;
 import java.util.Random;
 import java.util.UUID;
 
-/** Runs operations and crashes against a log on a {@link SimulatedDisk} and checks it against a model. */
+/**
+ * Runs operations and crashes against a log on a {@link SimulatedDisk} and checks it against a
+ * model.
+ */
 public final class LogScript implements LogListener {
 
   public static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 2);
@@ -49,7 +52,6 @@ public final class LogScript implements LogListener {
     this.config = new LogConfig(fsync, fsync == FsyncPolicy.INTERVAL ? 100 : 0, segmentBytes);
   }
 
-
   @Override
   public void failed(String reason, Throwable cause) {}
 
@@ -64,7 +66,6 @@ public final class LogScript implements LogListener {
   public void rolled() {
     storedMark = log == null ? storedMark : log.recoveryPoint();
   }
-
 
   RecoveryHint hint() {
     boolean bootChanged = !disk.bootId().equals(openedBoot);

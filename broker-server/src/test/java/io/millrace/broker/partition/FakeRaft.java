@@ -229,8 +229,6 @@ final class FakeRaft implements RaftGroup {
     return proposals;
   }
 
-
-
   @Override
   public boolean isLeader() {
     return leader;
@@ -250,8 +248,6 @@ final class FakeRaft implements RaftGroup {
   public boolean hasQuorumContact() {
     return leader && quorumContact;
   }
-
-
 
   @Override
   public List<Integer> votersLowOnSpace() {

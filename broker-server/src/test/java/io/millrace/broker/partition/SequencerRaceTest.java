@@ -81,8 +81,6 @@ class SequencerRaceTest {
       return true;
     }
 
-
-
     @Override
     public List<Integer> memberBrokers() {
       return List.of(1);

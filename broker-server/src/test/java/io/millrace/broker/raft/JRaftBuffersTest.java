@@ -9,7 +9,10 @@ import org.junit.jupiter.api.Test;
 
 class JRaftBuffersTest {
 
-  /** JRaft's pool is unbounded for buffers released on another thread. The setting that disables it is read during class initialization, so this test reloads the classes. */
+  /**
+   * JRaft's pool is unbounded for buffers released on another thread. The setting that disables it
+   * is read during class initialization, so this test reloads the classes.
+   */
   @Test
   void disablesEntryBufferPool() throws Exception {
     try (URLClassLoader loader = FreshClasses.loader()) {

@@ -20,7 +20,10 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Round-trips every JRaft message type. JRaft's generated code is old, and some protobuf runtimes reject it at the first parse. */
+/**
+ * Round-trips every JRaft message type. JRaft's generated code is old, and some protobuf runtimes
+ * reject it at the first parse.
+ */
 class ProtobufCompatTest {
 
   private static final List<FileDescriptor> FILES =

@@ -68,7 +68,9 @@ class ReplicaMembersTest {
 
   private ReplicaMembers members(PeerId... members) {
     ReplicaSpec spec =
-        new ReplicaSpec("g", "g",
+        new ReplicaSpec(
+            "g",
+            "g",
             "g",
             Path.of("g"),
             new LogIdentity("cluster-1", new UUID(7, 8), 0),

@@ -17,7 +17,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Checks that JRaft's stock transport (Bolt, Hessian and an old Netty) is absent from the classpath. It would add an unauthenticated endpoint that deserializes untrusted input. */
+/**
+ * Checks that JRaft's stock transport (Bolt, Hessian and an old Netty) is absent from the
+ * classpath. It would add an unauthenticated endpoint that deserializes untrusted input.
+ */
 class StockTransportTest {
 
   private static final List<String> UNWANTED =

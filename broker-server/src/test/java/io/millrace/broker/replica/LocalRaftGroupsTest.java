@@ -39,15 +39,22 @@ class LocalRaftGroupsTest {
   void appendNoOpReachesThePartition() throws Exception {
     Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
     PartitionFactory machines =
-        new PartitionFactory(new RaftGroupId(ID.topicId(), ID.partition()), (group, log) -> new Partition(ID,
-            PartitionSettings.of(1 << 20, 0),
-            TestEnvironments.of(
-                new ClusterClock(),
-                new ByteBudget(1 << 20),
-                new PartitionCounters(),
-                what -> {
-                  throw new AssertionError(what);
-                }), group, log), new LeaderDirectory(1),
+        new PartitionFactory(
+            new RaftGroupId(ID.topicId(), ID.partition()),
+            (group, log) ->
+                new Partition(
+                    ID,
+                    PartitionSettings.of(1 << 20, 0),
+                    TestEnvironments.of(
+                        new ClusterClock(),
+                        new ByteBudget(1 << 20),
+                        new PartitionCounters(),
+                        what -> {
+                          throw new AssertionError(what);
+                        }),
+                    group,
+                    log),
+            new LeaderDirectory(1),
             serving,
             () -> {});
     LocalRaftGroups groups =

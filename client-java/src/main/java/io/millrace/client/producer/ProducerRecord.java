@@ -16,12 +16,7 @@ import java.util.List;
  *     time
  */
 public record ProducerRecord<K, V>(
-    String topic,
-    Integer partition,
-    K key,
-    V value,
-    List<Header> headers,
-    Long timestampMillis) {
+    String topic, Integer partition, K key, V value, List<Header> headers, Long timestampMillis) {
 
   public ProducerRecord {
     Checks.notNull("topic", topic);

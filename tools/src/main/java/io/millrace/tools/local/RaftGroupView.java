@@ -1,11 +1,11 @@
 package io.millrace.tools.local;
 
-import io.millrace.protocol.message.ResyncStatus;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.ResyncStatus;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -133,7 +133,8 @@ final class RaftGroupView {
     return !leader.getChange().isEmpty()
         || !memberNames(ReplicaMembership.REPLICA_LEAVING).isEmpty()
         || !memberNames(ReplicaMembership.REPLICA_VOTER).equals(Set.copyOf(leader.getMembersList()))
-        || !memberNames(ReplicaMembership.REPLICA_LEARNER).equals(Set.copyOf(leader.getLearnersList()));
+        || !memberNames(ReplicaMembership.REPLICA_LEARNER)
+            .equals(Set.copyOf(leader.getLearnersList()));
   }
 
   private Set<String> memberNames(ReplicaMembership place) {

@@ -50,7 +50,7 @@ public final class ProducerOptions {
       description = "Time limit per record, including retries. Default: ${DEFAULT-VALUE}")
   private Duration deliveryTimeout;
 
-  /** Returns the configuration, or throws {@link UsageException} if an option is out of range. */
+  /** Returns the configuration, or throws {@code UsageException} if an option is out of range. */
   public ProducerConfig config(Duration requestTimeout) {
     Quantities.requireInRange(
         "--batch-bytes", batchBytes, MIN_BATCH_BYTES, (long) MAX_RECORD_BYTES);

@@ -11,7 +11,10 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Keeps the example in reading-files.md current. Regenerate it with {@code -Dmillrace.write.reference=true}. */
+/**
+ * Keeps the example in reading-files.md current. Regenerate it with {@code
+ * -Dmillrace.write.reference=true}.
+ */
 class AnnotatedExampleTest {
   private static final Path PAGE = Path.of("..", "docs", "inside", "reading-files.md");
   private static final Pattern EXAMPLE =

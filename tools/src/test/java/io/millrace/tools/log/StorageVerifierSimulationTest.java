@@ -10,7 +10,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Checks that the verifier has no false positives. After a crash, a stale index may cause a warning. */
+/**
+ * Checks that the verifier has no false positives. After a crash, a stale index may cause a
+ * warning.
+ */
 class StorageVerifierSimulationTest {
 
   private static final int SEEDS = Integer.getInteger("millrace.verifierSeeds", 40);

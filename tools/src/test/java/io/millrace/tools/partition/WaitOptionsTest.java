@@ -58,6 +58,7 @@ class WaitOptionsTest {
 
     assertThatThrownBy(() -> wait.await(() -> "broker 1 still has 2 replicas", PROGRESS))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("broker 1 still has 2 replicas after 1 ms; the reassignment continues");
+        .hasMessageStartingWith(
+            "broker 1 still has 2 replicas after 1 ms; the reassignment continues");
   }
 }

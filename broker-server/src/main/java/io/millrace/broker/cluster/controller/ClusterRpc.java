@@ -19,8 +19,6 @@ import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
 import io.millrace.protocol.message.PeerChannel;
-import io.millrace.protocol.message.ReplicaStateRequest;
-import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
@@ -124,8 +122,6 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
                     ? new Result(false, response.getContext().getError().getText())
                     : new Result(true, ""));
   }
-
-
 
   private <M extends Message> CompletableFuture<M> request(
       int brokerId, ApiKind kind, Message header, ByteBuf payload, Parser<M> parser, long timeout) {

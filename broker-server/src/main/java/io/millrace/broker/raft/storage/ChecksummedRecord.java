@@ -1,9 +1,10 @@
 package io.millrace.broker.raft.storage;
-import java.nio.ByteBuffer;
-import io.millrace.protocol.batch.Crc32c;
+
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
+import io.millrace.protocol.batch.Crc32c;
+import java.nio.ByteBuffer;
 
 /**
  * The framing of protobuf messages in checkpoint and hard state files.

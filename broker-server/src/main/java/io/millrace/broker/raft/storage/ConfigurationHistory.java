@@ -37,8 +37,6 @@ public final class ConfigurationHistory {
     byIndex.tailMap(lastIndexKept, false).clear();
   }
 
-
-
   /** Drops entries before {@code firstIndex}, except the one still in effect there. */
   public synchronized void truncatePrefix(long firstIndex) {
     Long effective = byIndex.lowerKey(firstIndex);
@@ -61,8 +59,6 @@ public final class ConfigurationHistory {
   public synchronized List<ConfigurationAt> upTo(long index) {
     return new ArrayList<>(byIndex.headMap(index, true).values());
   }
-
-
 
   /** Returns the latest configuration, or null if there is none. */
   public synchronized ConfigurationAt newest() {

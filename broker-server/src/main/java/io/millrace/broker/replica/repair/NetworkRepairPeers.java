@@ -1,23 +1,13 @@
 package io.millrace.broker.replica.repair;
-import io.millrace.protocol.frame.ApiKind;
-import java.util.ArrayList;
-import java.nio.ByteBuffer;
+
 import com.google.protobuf.ByteString;
-import io.millrace.broker.raft.message.Checkpoint;
-import java.util.Collection;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.ExecutionException;
-import io.millrace.broker.common.FatalErrorHandler;
-import java.io.IOException;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
-import io.millrace.protocol.message.PeerChannel;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.ReplicaCheckpointRequest;
 import io.millrace.protocol.message.ReplicaCheckpointResponse;
 import io.millrace.protocol.message.ReplicaFetchRequest;
@@ -25,8 +15,22 @@ import io.millrace.protocol.message.ReplicaFetchResponse;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.ResponseContext;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.ExecutionException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** Sends the requests of one repair to other brokers. Entries and checkpoints use the data connection, so they do not delay votes and heartbeats. */
+/**
+ * Sends the requests of one repair to other brokers. Entries and checkpoints use the data
+ * connection, so they do not delay votes and heartbeats.
+ */
 public final class NetworkRepairPeers implements RepairPeers {
 
   private static final Logger LOG = LoggerFactory.getLogger(NetworkRepairPeers.class);
@@ -47,44 +51,67 @@ public final class NetworkRepairPeers implements RepairPeers {
    *
    * @return the responses by broker id, omitting brokers that time out or return an error
    */
-  public static CompletableFuture<Map<Integer, ReplicaStateResponse>> queryStates(PeerClient client, String group, Collection<Integer> brokers) {
+  public static CompletableFuture<Map<Integer, ReplicaStateResponse>> queryStates(
+      PeerClient client, String group, Collection<Integer> brokers) {
     ReplicaStateRequest request = ReplicaStateRequest.newBuilder().setGroup(group).build();
     Map<Integer, ReplicaStateResponse> states = new ConcurrentSkipListMap<>();
     List<CompletableFuture<?>> calls = new ArrayList<>();
     for (int broker : brokers) {
-      var call = client.call(broker, PeerChannel.PEER_CONTROL, ApiKind.REPLICA_STATE, request, null, ReplicaStateResponse.parser(), STATE_TIMEOUT_MILLIS);
-      calls.add(call.handle((response, failure) -> {
-        if (failure != null) {
-          FatalErrorHandler.reportIfError(failure);
-          LOG.debug("Replica state request to broker {} failed", broker, failure);
-        } else if (!response.header().getContext().hasError()) {
-          states.put(broker, response.header());
-        }
-        return null;
-      }));
+      var call =
+          client.call(
+              broker,
+              PeerChannel.PEER_CONTROL,
+              ApiKind.REPLICA_STATE,
+              request,
+              null,
+              ReplicaStateResponse.parser(),
+              STATE_TIMEOUT_MILLIS);
+      calls.add(
+          call.handle(
+              (response, failure) -> {
+                if (failure != null) {
+                  FatalErrorHandler.reportIfError(failure);
+                  LOG.debug("Replica state request to broker {} failed", broker, failure);
+                } else if (!response.header().getContext().hasError()) {
+                  states.put(broker, response.header());
+                }
+                return null;
+              }));
     }
-    return CompletableFuture.allOf(calls.toArray(CompletableFuture<?>[]::new)).thenApply(done -> states);
+    return CompletableFuture.allOf(calls.toArray(CompletableFuture<?>[]::new))
+        .thenApply(done -> states);
   }
 
   @Override
-  public List<PeerLog> states(String group, Collection<Integer> brokers) throws IOException, InterruptedException {
-    return await(queryStates(client, group, brokers)).entrySet().stream().map(state -> PeerLog.of(state.getKey(), state.getValue())).toList();
+  public List<PeerLog> states(String group, Collection<Integer> brokers)
+      throws IOException, InterruptedException {
+    return await(queryStates(client, group, brokers)).entrySet().stream()
+        .map(state -> PeerLog.of(state.getKey(), state.getValue()))
+        .toList();
   }
 
   @Override
-  public Entries fetch(int broker, ReplicaFetchRequest request) throws IOException, InterruptedException {
+  public Entries fetch(int broker, ReplicaFetchRequest request)
+      throws IOException, InterruptedException {
     var response = call(broker, ApiKind.REPLICA_FETCH, request, ReplicaFetchResponse.parser());
     ReplicaFetchResponse header = response.header();
     throwIfError(header.getContext());
-    return new Entries(header.getChanged(), header.getEntries(), ByteBuffer.wrap(response.payload()));
+    return new Entries(
+        header.getChanged(), header.getEntries(), ByteBuffer.wrap(response.payload()));
   }
 
   @Override
-  public Checkpoint checkpoint(int broker, String group, int partBytes) throws IOException, InterruptedException {
+  public Checkpoint checkpoint(int broker, String group, int partBytes)
+      throws IOException, InterruptedException {
     var request = ReplicaCheckpointRequest.newBuilder().setGroup(group).setMaxBytes(partBytes);
     ByteString received = ByteString.EMPTY;
     while (true) {
-      var part = call(broker, ApiKind.REPLICA_CHECKPOINT, request.build(), ReplicaCheckpointResponse.parser());
+      var part =
+          call(
+              broker,
+              ApiKind.REPLICA_CHECKPOINT,
+              request.build(),
+              ReplicaCheckpointResponse.parser());
       ReplicaCheckpointResponse header = part.header();
       throwIfError(header.getContext());
       if (header.getIndex() != 0) {
@@ -110,8 +137,12 @@ public final class NetworkRepairPeers implements RepairPeers {
     inFlight.completeExceptionally(new IOException("the repair was cancelled"));
   }
 
-  private <M extends Message> PeerClient.Response<M> call(int broker, ApiKind kind, Message request, Parser<M> parser) throws IOException, InterruptedException {
-    return await(client.call(broker, PeerChannel.PEER_DATA, kind, request, null, parser, DATA_TIMEOUT_MILLIS));
+  private <M extends Message> PeerClient.Response<M> call(
+      int broker, ApiKind kind, Message request, Parser<M> parser)
+      throws IOException, InterruptedException {
+    return await(
+        client.call(
+            broker, PeerChannel.PEER_DATA, kind, request, null, parser, DATA_TIMEOUT_MILLIS));
   }
 
   private <T> T await(CompletableFuture<T> response) throws IOException, InterruptedException {

@@ -1,37 +1,42 @@
 package io.millrace.broker.replica.repair;
+
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
-import java.nio.ByteBuffer;
+import io.millrace.broker.log.ReadableLog;
+import io.millrace.broker.log.repair.CorruptLog;
+import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.repair.SegmentRepair.Gap;
+import io.millrace.broker.log.repair.SegmentRepair.Plan;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.replica.repair.RepairJob.Outcome;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.Collections;
 import java.util.Comparator;
-import io.millrace.broker.log.repair.CorruptLog;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.raft.storage.HardState;
-import java.io.IOException;
 import java.util.Iterator;
 import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import java.util.NavigableSet;
 import java.util.Optional;
-import io.millrace.protocol.message.PartitionSalvageResponse;
-import io.millrace.broker.log.ReadableLog;
-import io.millrace.broker.log.segment.SegmentName;
-import io.millrace.broker.log.repair.SegmentRepair;
 import java.util.Set;
-import io.millrace.broker.raft.message.StoredHealth;
 import java.util.TreeSet;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-import io.millrace.broker.replica.repair.RepairJob.Outcome;
-import io.millrace.broker.log.repair.SegmentRepair.Plan;
-import io.millrace.broker.log.repair.SegmentRepair.Gap;
 /**
- * The repair strategy for corruption inside a log: fetch only the unreadable ranges and rebuild their segment.
+ * The repair strategy for corruption inside a log: fetch only the unreadable ranges and rebuild
+ * their segment.
  *
- * <p>This needs neither a leader nor a quorum. A readable entry after the corruption serves as a witness: any peer that has it, with the same term, has identical earlier entries (Log Matching, Raft section 5.3). The repaired log equals the original, so the replica may vote immediately.
+ * <p>This needs neither a leader nor a quorum. A readable entry after the corruption serves as a
+ * witness: any peer that has it, with the same term, has identical earlier entries (Log Matching,
+ * Raft section 5.3). The repaired log equals the original, so the replica may vote immediately.
  *
- * <p>If no peer qualifies, the repair falls back to a {@link Resync} from the leader. Without a leader, it waits until an operator accepts the loss and then salvages the rest of the log.
+ * <p>If no peer qualifies, the repair falls back to a {@link Resync} from the leader. Without a
+ * leader, it waits until an operator accepts the loss and then salvages the rest of the log.
  */
 final class RangeRepair {
 
@@ -85,7 +90,8 @@ final class RangeRepair {
       return findCorruptSegment();
     }
 
-    String reason = segment.gaps() + " cannot be read, and no reachable replica has a matching copy";
+    String reason =
+        segment.gaps() + " cannot be read, and no reachable replica has a matching copy";
     // If filling the gaps fails verification, fetch all entries of the segment.
     for (Plan plan : List.of(segment, SegmentRepair.refetchAll(segment))) {
       if (plan.isRepairable() && firstGapWithoutSource(plan, peers) == null) {
@@ -117,7 +123,12 @@ final class RangeRepair {
     Plan segment = segments.plan(corruptIndex);
     if (segment == null) {
       // The first segments are missing. Restore as much as any peer retains.
-      SegmentName earliest = peers.stream().filter(PeerLog::present).min(Comparator.comparingLong(PeerLog::firstIndex)).map(peer -> new SegmentName(peer.firstOffset(), peer.firstIndex())).orElse(FIRST_SEGMENT);
+      SegmentName earliest =
+          peers.stream()
+              .filter(PeerLog::present)
+              .min(Comparator.comparingLong(PeerLog::firstIndex))
+              .map(peer -> new SegmentName(peer.firstOffset(), peer.firstIndex()))
+              .orElse(FIRST_SEGMENT);
       segment = segments.planMissingPrefix(earliest);
     }
     if (segment == null) {
@@ -145,7 +156,10 @@ final class RangeRepair {
   }
 
   private static Gap firstGapWithoutSource(Plan segment, List<PeerLog> peers) {
-    return segment.gaps().stream().filter(gap -> sourceOf(gap, segment, peers).isEmpty()).findFirst().orElse(null);
+    return segment.gaps().stream()
+        .filter(gap -> sourceOf(gap, segment, peers).isEmpty())
+        .findFirst()
+        .orElse(null);
   }
 
   /** Checks that a second copy of the segment fits without making the disk critically full. */
@@ -203,7 +217,8 @@ final class RangeRepair {
     return Outcome.WAIT;
   }
 
-  private Outcome unrepairable(String reason, Plan segment, List<PeerLog> peers) throws IOException, InterruptedException {
+  private Outcome unrepairable(String reason, Plan segment, List<PeerLog> peers)
+      throws IOException, InterruptedException {
     if (hasLeader(peers)) {
       return fallBackToResync(reason);
     }
@@ -231,18 +246,23 @@ final class RangeRepair {
     return firstGapWithoutSource(segment, peers);
   }
 
-  /** Returns whether the state machine can be restored from the entries before the lost range. That requires a log that starts at index 1, or a checkpoint before the range. */
+  /**
+   * Returns whether the state machine can be restored from the entries before the lost range. That
+   * requires a log that starts at index 1, or a checkpoint before the range.
+   */
   private boolean isPrefixUsable(Gap lost) throws IOException {
     if (lost == null) {
       return hasHeader(segments.plan(corruptIndex));
     }
     long first = segments.segments().get(0);
     List<Checkpoint> checkpoints = target.checkpoints().checkpoints();
-    return lost.firstIndex() > first && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
+    return lost.firstIndex() > first
+        && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
   }
 
   /** Ends the log before the lost range. Safe to repeat after a crash. */
-  private Outcome discardSuffix(Gap lost, List<PeerLog> peers) throws IOException, InterruptedException {
+  private Outcome discardSuffix(Gap lost, List<PeerLog> peers)
+      throws IOException, InterruptedException {
     if (!target.checkPermittedEnd(lost.firstOffset())) {
       return Outcome.WAIT;
     }
@@ -258,19 +278,24 @@ final class RangeRepair {
       return waitFor("cannot be salvaged: " + error);
     }
     target.checkpoints().quarantineAbove(lost.firstIndex() - 1);
-    target.saveHealth(StoredHealth.STORED_NO_VOTE, "an operator discarded the records from offset " + lost.firstOffset());
+    target.saveHealth(
+        StoredHealth.STORED_NO_VOTE,
+        "an operator discarded the records from offset " + lost.firstOffset());
     return Outcome.CONTINUE;
   }
 
   /** Rebuilds a segment up to the lost range. Returns an error message, or null on success. */
-  private String truncateSegment(Gap lost, List<PeerLog> peers) throws IOException, InterruptedException {
+  private String truncateSegment(Gap lost, List<PeerLog> peers)
+      throws IOException, InterruptedException {
     boolean corruptTail = lost.firstIndex() == lost.nextIndex();
     Plan segment = segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
     if (!hasHeader(segment)) {
       return "the segment of entry " + lost.firstIndex() + " is missing";
     }
     Plan kept = SegmentRepair.endingBefore(segment, lost);
-    return firstGapWithoutSource(kept, peers) != null ? "no reachable replica has " + kept.gaps() : segments.rebuild(kept, new GapFetcher(kept, peers));
+    return firstGapWithoutSource(kept, peers) != null
+        ? "no reachable replica has " + kept.gaps()
+        : segments.rebuild(kept, new GapFetcher(kept, peers));
   }
 
   /** Starts the log after the corruption, as retention would. The tail is unchanged. */
@@ -281,7 +306,12 @@ final class RangeRepair {
     }
     long oldStartOffset = originalStart(lost).baseOffset();
     if (target.state().lossPermittedFrom() > oldStartOffset) {
-      return waitFor("waiting for an operator: only records from offset " + start.baseOffset() + " can be kept; run `partition salvage --accept-loss-from " + oldStartOffset + "`");
+      return waitFor(
+          "waiting for an operator: only records from offset "
+              + start.baseOffset()
+              + " can be kept; run `partition salvage --accept-loss-from "
+              + oldStartOffset
+              + "`");
     }
     close();
     LOG.warn("{}: salvage is discarding records before offset {}", name, start.baseOffset());
@@ -294,17 +324,23 @@ final class RangeRepair {
   /** Returns the next segment if a checkpoint covers all entries before it, or else null. */
   private SegmentName firstSegmentAfterCorruption() throws IOException {
     long checkpoint = target.checkpoints().newestIndex();
-    return target.salvage.segments().stream().filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1).findFirst().orElse(null);
+    return target.salvage.segments().stream()
+        .filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1)
+        .findFirst()
+        .orElse(null);
   }
 
   /** Returns where the log started, including segments that are missing. */
   private SegmentName originalStart(Gap lost) throws IOException {
     SegmentName first = target.salvage.segments().get(0);
-    return lost != null && lost.firstIndex() < first.firstIndex() ? new SegmentName(lost.firstOffset(), lost.firstIndex()) : first;
+    return lost != null && lost.firstIndex() < first.firstIndex()
+        ? new SegmentName(lost.firstOffset(), lost.firstIndex())
+        : first;
   }
 
   /** Adds the corrupt ranges to a salvage plan and narrows the range that it keeps. */
-  void describeLoss(PartitionSalvageResponse.Builder plan) throws IOException, InterruptedException {
+  void describeLoss(PartitionSalvageResponse.Builder plan)
+      throws IOException, InterruptedException {
     List<PeerLog> peers = target.queryPeers(target.otherBrokers());
     Gap lost = firstLost(inspect(peers), peers);
     if (!isPrefixUsable(lost)) {
@@ -313,7 +349,9 @@ final class RangeRepair {
       if (oldStart.firstIndex() < corruptLog.firstIndex()) {
         plan.addCorrupt(ReplicaSource.toRange(lost));
       }
-      plan.setKeptNextIndex(oldStart.firstIndex()).setKeptNextOffset(oldStart.baseOffset()).setKeptFromOffset(newStart == null ? 0 : newStart.baseOffset());
+      plan.setKeptNextIndex(oldStart.firstIndex())
+          .setKeptNextOffset(oldStart.baseOffset())
+          .setKeptFromOffset(newStart == null ? 0 : newStart.baseOffset());
     } else if (lost != null) {
       plan.setKeptNextIndex(lost.firstIndex()).setKeptNextOffset(lost.firstOffset());
     }

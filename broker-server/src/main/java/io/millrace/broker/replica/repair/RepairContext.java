@@ -1,10 +1,11 @@
 package io.millrace.broker.replica.repair;
-import java.util.Collection;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
-import java.util.function.Function;
-import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.util.Collection;
+import java.util.function.Function;
 
 /**
  * The services shared by all repairs on a broker.
@@ -14,4 +15,11 @@ import io.millrace.broker.io.RateThrottler;
  * @param leaseNanos an upper bound of the leader lease
  * @param locator returns the brokers assigned to a Raft group, or nothing if they are unknown
  */
-public record RepairContext(Disk disk, HardStateStore hardState, DiskSpace diskSpace, RateThrottler throttler, boolean rebooted, long leaseNanos, Function<String, Collection<Integer>> locator) {}
+public record RepairContext(
+    Disk disk,
+    HardStateStore hardState,
+    DiskSpace diskSpace,
+    RateThrottler throttler,
+    boolean rebooted,
+    long leaseNanos,
+    Function<String, Collection<Integer>> locator) {}

@@ -22,7 +22,8 @@ interface RepairPeers {
   record Entries(boolean changed, int entries, ByteBuffer batches) {}
 
   /** Queries the brokers in parallel and returns the state of those that respond. */
-  List<PeerLog> states(String group, Collection<Integer> brokers) throws IOException, InterruptedException;
+  List<PeerLog> states(String group, Collection<Integer> brokers)
+      throws IOException, InterruptedException;
 
   Entries fetch(int broker, ReplicaFetchRequest request) throws IOException, InterruptedException;
 

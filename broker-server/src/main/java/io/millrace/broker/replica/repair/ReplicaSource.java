@@ -1,19 +1,17 @@
 package io.millrace.broker.replica.repair;
-import io.millrace.broker.raft.message.ConfigurationAt;
-import io.millrace.broker.raft.storage.HardState;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.raft.message.StoredHealth;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.ConfigurationAt;
+import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.HardState;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.PartitionDigestsResponse;
@@ -29,6 +27,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Serves log state, entries and checkpoints to brokers that are repairing a replica. Checksums are
@@ -38,7 +38,7 @@ import java.util.function.Function;
  */
 public final class ReplicaSource {
 
-private static final Logger LOG = LoggerFactory.getLogger(ReplicaSource.class);
+  private static final Logger LOG = LoggerFactory.getLogger(ReplicaSource.class);
 
   /** Maximum response size. A single larger entry is still sent. */
   private static final int MAX_BYTES = 4 << 20;
@@ -71,18 +71,40 @@ private static final Logger LOG = LoggerFactory.getLogger(ReplicaSource.class);
       long lastIndex,
       Consumer<Exception> onFailure) {
 
-/** Describes a replica that participates in Raft. */
-public static Source ofRunning(Replica replica) {
-long leaderTerm = replica.confirmedLeaderTerm();
-ConfigurationAt configuration = replica.latestConfiguration();
-return new Source(replica.spec().self().toString(), false, configuration.getIndex(), configuration.getTerm(), replica.log(), true, true, replica.term(), leaderTerm, leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(), replica::storageFailed);
-}
+    /** Describes a replica that participates in Raft. */
+    public static Source ofRunning(Replica replica) {
+      long leaderTerm = replica.confirmedLeaderTerm();
+      ConfigurationAt configuration = replica.latestConfiguration();
+      return new Source(
+          replica.spec().self().toString(),
+          false,
+          configuration.getIndex(),
+          configuration.getTerm(),
+          replica.log(),
+          true,
+          true,
+          replica.term(),
+          leaderTerm,
+          leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(),
+          replica::storageFailed);
+    }
 
-/** Describes a replica that is being repaired. */
-static Source ofStopped(ReplicaSpec spec, HardState state, ReadableLog log) {
-return new Source(spec.self().toString(), state.isJoining(), 0, 0, log, false, state.health() == StoredHealth.STORED_SUSPECT, state.term(), 0, log.lastIndex(), e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e));
-}
-}
+    /** Describes a replica that is being repaired. */
+    static Source ofStopped(ReplicaSpec spec, HardState state, ReadableLog log) {
+      return new Source(
+          spec.self().toString(),
+          state.isJoining(),
+          0,
+          0,
+          log,
+          false,
+          state.health() == StoredHealth.STORED_SUSPECT,
+          state.term(),
+          0,
+          log.lastIndex(),
+          e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e));
+    }
+  }
 
   /** Stored batches, or {@code changed} if the log or leadership no longer matches the request. */
   public record Entries(boolean changed, List<ByteBuffer> batches) {
@@ -265,15 +287,22 @@ return new Source(spec.self().toString(), state.isJoining(), 0, 0, log, false, s
     return index == log.firstIndex() - 1 || log.termAt(index) == term;
   }
 
-/** Returns the last entry's term, taken from the checkpoint if retention has emptied the log. */
-static long lastTerm(Disk disk, ReadableLog log) throws IOException {
-long term = log.termAt(log.lastIndex());
-if (term != 0) { return term; }
-Checkpoint newest = newestCheckpoint(disk, log);
-return newest != null && newest.getIndex() == log.lastIndex() ? newest.getTerm() : 0;
-}
+  /** Returns the last entry's term, taken from the checkpoint if retention has emptied the log. */
+  static long lastTerm(Disk disk, ReadableLog log) throws IOException {
+    long term = log.termAt(log.lastIndex());
+    if (term != 0) {
+      return term;
+    }
+    Checkpoint newest = newestCheckpoint(disk, log);
+    return newest != null && newest.getIndex() == log.lastIndex() ? newest.getTerm() : 0;
+  }
 
-static EntryRange toRange(SegmentRepair.Gap gap) {
-return EntryRange.newBuilder().setFirstIndex(gap.firstIndex()).setNextIndex(gap.nextIndex()).setFirstOffset(gap.firstOffset()).setNextOffset(gap.nextOffset()).build();
-}
+  static EntryRange toRange(SegmentRepair.Gap gap) {
+    return EntryRange.newBuilder()
+        .setFirstIndex(gap.firstIndex())
+        .setNextIndex(gap.nextIndex())
+        .setFirstOffset(gap.firstOffset())
+        .setNextOffset(gap.nextOffset())
+        .build();
+  }
 }

@@ -1,26 +1,29 @@
 package io.millrace.broker.replica.repair;
-import java.util.ArrayList;
-import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.log.segment.CorruptLogException;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.replica.repair.RepairJob.Outcome;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.millrace.broker.log.PartitionLog;
-import java.nio.file.Path;
-import io.millrace.broker.raft.transport.PeerIds;
-import java.util.Set;
-import io.millrace.broker.raft.message.StoredHealth;
-import java.util.concurrent.TimeUnit;
 
-import io.millrace.broker.replica.repair.RepairJob.Outcome;
 /**
- * The repair strategy for a log that may lack acknowledged entries: keep the prefix that matches a source chosen by {@link ResyncPlanner}, then copy the rest of the source's log and its checkpoint.
+ * The repair strategy for a log that may lack acknowledged entries: keep the prefix that matches a
+ * source chosen by {@link ResyncPlanner}, then copy the rest of the source's log and its
+ * checkpoint.
  *
  * <p>Entries are appended normally, so an interrupted resync leaves a valid log to resume from.
  */
@@ -108,10 +111,19 @@ final class Resync {
 
   private ResyncPlanner.LocalLog describeLocalLog() throws IOException {
     PartitionLog log = target.log();
-    return new ResyncPlanner.LocalLog(PeerIds.brokerOf(target.spec.self()), isIntact(target.state()), target.state().term(), System.nanoTime() - stoppedNanos > target.context.leaseNanos(), log.firstIndex(), log.lastIndex(), ReplicaSource.lastTerm(target.context.disk(), log), log.epochs());
+    return new ResyncPlanner.LocalLog(
+        PeerIds.brokerOf(target.spec.self()),
+        isIntact(target.state()),
+        target.state().term(),
+        System.nanoTime() - stoppedNanos > target.context.leaseNanos(),
+        log.firstIndex(),
+        log.lastIndex(),
+        ReplicaSource.lastTerm(target.context.disk(), log),
+        log.epochs());
   }
 
-  private void removeDivergentEntries(ResyncPlanner.LocalLog local, PeerLog source) throws IOException {
+  private void removeDivergentEntries(ResyncPlanner.LocalLog local, PeerLog source)
+      throws IOException {
     long common = ResyncPlanner.lastCommonIndex(local, source);
     if (ResyncPlanner.needsReset(local, source, common)) {
       resetLog(local, source);
@@ -132,7 +144,9 @@ final class Resync {
   private void resetLog(ResyncPlanner.LocalLog local, PeerLog source) throws IOException {
     target.checkpoints().quarantineAbove(-1);
     PartitionLog log = target.log();
-    if (log.lastIndex() < log.firstIndex() && log.firstIndex() == source.firstIndex() && log.logEndOffset() == source.firstOffset()) {
+    if (log.lastIndex() < log.firstIndex()
+        && log.firstIndex() == source.firstIndex()
+        && log.logEndOffset() == source.firstOffset()) {
       return; // An earlier attempt has already reset it.
     }
     LOG.info("{}: resetting the log to start at index {}", name, source.firstIndex());
@@ -147,7 +161,8 @@ final class Resync {
     }
   }
 
-  private void copyEntries(PeerLog source, long lastIndex) throws IOException, InterruptedException {
+  private void copyEntries(PeerLog source, long lastIndex)
+      throws IOException, InterruptedException {
     target.reportCopying(source, lastIndex);
     PartitionLog log = target.log();
     DiskSpace space = target.context.diskSpace();
@@ -167,11 +182,13 @@ final class Resync {
   }
 
   /** Fetches the next entries, waiting if the leader has proposed but not yet written them. */
-  private List<BatchEntry> fetchNext(PeerLog source, PartitionLog log) throws IOException, InterruptedException {
+  private List<BatchEntry> fetchNext(PeerLog source, PartitionLog log)
+      throws IOException, InterruptedException {
     long last = log.lastIndex();
     long startNanos = System.nanoTime();
     while (System.nanoTime() - startNanos < STALL_TIMEOUT_NANOS) {
-      List<BatchEntry> entries = target.fetch(source, last + 1, log.termAt(last), log.logEndOffset());
+      List<BatchEntry> entries =
+          target.fetch(source, last + 1, log.termAt(last), log.logEndOffset());
       if (!entries.isEmpty()) {
         return entries;
       }

@@ -1,22 +1,30 @@
 package io.millrace.broker.replica.repair;
-import java.util.Collection;
-import java.util.stream.Collectors;
-import java.util.Comparator;
+
 import io.millrace.broker.log.segment.EpochTable;
+import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /**
  * Chooses the source of a resync and the point at which copying starts. Has no side effects.
  *
- * <p>A replica that has lost entries may vote again once it holds every entry that it may have acknowledged and that may still commit. Two kinds of source guarantee this:
+ * <p>A replica that has lost entries may vote again once it holds every entry that it may have
+ * acknowledged and that may still commit. Two kinds of source guarantee this:
  *
  * <ol>
- * <li><b>A leader</b> that has applied an entry of its term. It has all committed entries (Leader Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed leader lacks its successor's entries. A leader with an older term than this replica's is therefore accepted only if a majority has confirmed it since this replica stopped.
- * <li><b>The most up-to-date log</b> (section 5.4.1), if too few replicas vote to elect a leader and all of them have responded. A log that lost its tail is a prefix of its former self, so that log holds every surviving committed entry. If a log has lost more than its tail, the missing entries may be the last copies, and an operator must first accept their loss.
+ *   <li><b>A leader</b> that has applied an entry of its term. It has all committed entries (Leader
+ *       Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed
+ *       leader lacks its successor's entries. A leader with an older term than this replica's is
+ *       therefore accepted only if a majority has confirmed it since this replica stopped.
+ *   <li><b>The most up-to-date log</b> (section 5.4.1), if too few replicas vote to elect a leader
+ *       and all of them have responded. A log that lost its tail is a prefix of its former self, so
+ *       that log holds every surviving committed entry. If a log has lost more than its tail, the
+ *       missing entries may be the last copies, and an operator must first accept their loss.
  * </ol>
  */
 final class ResyncPlanner {
@@ -28,7 +36,15 @@ final class ResyncPlanner {
    *
    * @param leaseExpired whether the replica has been stopped for longer than a leader lease
    */
-  record LocalLog(int broker, boolean intact, long term, boolean leaseExpired, long firstIndex, long lastIndex, long lastTerm, EpochTable terms) {}
+  record LocalLog(
+      int broker,
+      boolean intact,
+      long term,
+      boolean leaseExpired,
+      long firstIndex,
+      long lastIndex,
+      long lastTerm,
+      EpochTable terms) {}
 
   /**
    * A decision to copy from a source, keep the local log, or wait.
@@ -50,19 +66,23 @@ final class ResyncPlanner {
    * @param peers the logs of those {@code otherVoters} that responded
    * @param lossPermitted whether an operator has accepted the loss of unrecoverable entries
    */
-  static Choice choose(LocalLog local, Collection<Integer> otherVoters, List<PeerLog> peers, boolean lossPermitted) {
+  static Choice choose(
+      LocalLog local, Collection<Integer> otherVoters, List<PeerLog> peers, boolean lossPermitted) {
     List<PeerLog> voting = peers.stream().filter(peer -> peer.present() && peer.voting()).toList();
-    Optional<PeerLog> leader = voting.stream().filter(PeerLog::leader).max(Comparator.comparingLong(PeerLog::term));
+    Optional<PeerLog> leader =
+        voting.stream().filter(PeerLog::leader).max(Comparator.comparingLong(PeerLog::term));
     if (leader.isPresent()) {
       return chooseLeader(local, leader.get(), voting);
     }
     int voters = otherVoters.size() + 1;
     if (voting.size() > voters / 2) {
-      return Choice.waitFor("no leader yet; %d of %d replicas can elect one", voting.size(), voters);
+      return Choice.waitFor(
+          "no leader yet; %d of %d replicas can elect one", voting.size(), voters);
     }
     String unreachable = unreachable(otherVoters, peers);
     if (!unreachable.isEmpty()) {
-      return Choice.waitFor("without a leader all logs must be compared; no response from broker %s", unreachable);
+      return Choice.waitFor(
+          "without a leader all logs must be compared; no response from broker %s", unreachable);
     }
 
     Set<Integer> unusable = new TreeSet<>();
@@ -76,7 +96,10 @@ final class ResyncPlanner {
       unusable.add(local.broker());
     }
     if (!unusable.isEmpty()) {
-      return Choice.waitFor("no majority is healthy, and the replica on broker %s has lost entries that may be" + " the last copies; restore its files or run `partition salvage`", join(unusable));
+      return Choice.waitFor(
+          "no majority is healthy, and the replica on broker %s has lost entries that may be"
+              + " the last copies; restore its files or run `partition salvage`",
+          join(unusable));
     }
     return peers.stream()
         .max(Comparator.comparingLong(PeerLog::lastTerm).thenComparingLong(PeerLog::lastIndex))
@@ -89,7 +112,8 @@ final class ResyncPlanner {
     String claim = "broker " + leader.broker() + " leads in term " + leader.term();
     for (PeerLog peer : voting) {
       if (peer.term() > leader.term()) {
-        return Choice.waitFor("%s, but broker %d has seen term %d", claim, peer.broker(), peer.term());
+        return Choice.waitFor(
+            "%s, but broker %d has seen term %d", claim, peer.broker(), peer.term());
       }
     }
     if (leader.term() < local.term() && !local.leaseExpired()) {
@@ -109,7 +133,10 @@ final class ResyncPlanner {
     return brokers.stream().map(String::valueOf).collect(Collectors.joining(", "));
   }
 
-  /** Returns the last index at which both logs have the same term. If there is none, returns the index before their overlap. */
+  /**
+   * Returns the last index at which both logs have the same term. If there is none, returns the
+   * index before their overlap.
+   */
   static long lastCommonIndex(LocalLog local, PeerLog source) {
     long first = Math.max(local.firstIndex(), source.firstIndex());
     long last = Math.min(local.lastIndex(), source.lastIndex());

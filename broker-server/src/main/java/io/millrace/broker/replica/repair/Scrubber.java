@@ -1,34 +1,37 @@
 package io.millrace.broker.replica.repair;
-import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.function.Consumer;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.log.inspect.CorruptRange;
+
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.raft.storage.HardStateStore;
-import java.util.HashMap;
-import java.io.IOException;
-import java.util.List;
-import io.millrace.broker.log.segment.LogFormatException;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.concurrent.atomic.LongAdder;
-import java.util.function.LongSupplier;
-import java.util.Map;
-import java.nio.file.NoSuchFileException;
-import io.millrace.broker.log.PartitionLog;
-import java.nio.file.Path;
 import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.raft.ReplicaSpec;
-import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.SegmentReport;
 import io.millrace.broker.log.inspect.SegmentVerifier;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.io.IOException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Verifies all logs periodically at a limited rate, to find latent corruption while other replicas still have an intact copy. Data in the page cache is read from there, which can delay detection.
+ * Verifies all logs periodically at a limited rate, to find latent corruption while other replicas
+ * still have an intact copy. Data in the page cache is read from there, which can delay detection.
  *
- * <p>Each replica's position and the time of its last pass are kept in its hard state. A restart therefore neither postpones a pass nor repeats more than one segment.
+ * <p>Each replica's position and the time of its last pass are kept in its hard state. A restart
+ * therefore neither postpones a pass nor repeats more than one segment.
  *
  * <p>Threading: one thread calls {@link #scrubDueLogs}. The other methods are thread-safe.
  */
@@ -48,7 +51,12 @@ public final class Scrubber {
   private final LongAdder corruptSegments = new LongAdder();
   private volatile boolean stopped;
 
-  public Scrubber(Disk disk, HardStateStore hardState, RateThrottler throttler, long intervalMillis, LongSupplier wallClockMillis) {
+  public Scrubber(
+      Disk disk,
+      HardStateStore hardState,
+      RateThrottler throttler,
+      long intervalMillis,
+      LongSupplier wallClockMillis) {
     this.disk = disk;
     this.hardState = hardState;
     this.throttler = throttler;
@@ -69,7 +77,10 @@ public final class Scrubber {
       try {
         scrubIfDue(target, states.get(target));
       } catch (IOException e) {
-        LOG.warn("{}: failed to save the scrub position: {}", target.spec().displayName(), e.getMessage());
+        LOG.warn(
+            "{}: failed to save the scrub position: {}",
+            target.spec().displayName(),
+            e.getMessage());
         return;
       }
     }
@@ -110,7 +121,9 @@ public final class Scrubber {
     try {
       CorruptRange bad = findCorruption(target.log(), segment);
       // Confirm with a second read, because a concurrent truncation looks like corruption.
-      return bad == null || findCorruption(target.log(), segment) == null ? null : new CorruptLogException(segment, bad.index(), bad.reason());
+      return bad == null || findCorruption(target.log(), segment) == null
+          ? null
+          : new CorruptLogException(segment, bad.index(), bad.reason());
     } catch (LogFormatException e) {
       return e;
     } catch (NoSuchFileException e) {
@@ -129,7 +142,10 @@ public final class Scrubber {
     SegmentReport report = SegmentVerifier.verify(disk, segment, this::throttle);
     checkedBytes.add(report.fileBytes());
     long synced = Math.min(syncedBefore, log.recoveryPoint().index());
-    return report.corrupt().stream().filter(bad -> bad.index() >= log.firstIndex() && bad.index() <= synced).findFirst().orElse(null);
+    return report.corrupt().stream()
+        .filter(bad -> bad.index() >= log.firstIndex() && bad.index() <= synced)
+        .findFirst()
+        .orElse(null);
   }
 
   private void throttle(long bytes) throws IOException {

@@ -1,4 +1,5 @@
 package io.millrace.broker.replica.repair;
+
 import java.io.IOException;
 
 /** Thrown when a peer can no longer serve a repair, which must then be planned again. */

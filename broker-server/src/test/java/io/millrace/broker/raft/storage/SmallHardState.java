@@ -1,6 +1,6 @@
 package io.millrace.broker.raft.storage;
-import io.millrace.broker.common.TestExecutors;
 
+import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.nio.file.Path;

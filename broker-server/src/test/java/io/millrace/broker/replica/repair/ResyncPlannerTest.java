@@ -42,9 +42,12 @@ class ResyncPlannerTest {
         0);
   }
 
-  private static ResyncPlanner.Choice choose(ResyncPlanner.LocalLog local, List<Integer> voters, List<PeerLog> peers) { return ResyncPlanner.choose(local, voters, peers, false); }
+  private static ResyncPlanner.Choice choose(
+      ResyncPlanner.LocalLog local, List<Integer> voters, List<PeerLog> peers) {
+    return ResyncPlanner.choose(local, voters, peers, false);
+  }
 
-private static PeerLog absent(int broker) {
+  private static PeerLog absent(int broker) {
     return new PeerLog(
         broker,
         false,
@@ -86,8 +89,7 @@ private static PeerLog absent(int broker) {
     ResyncPlanner.LocalLog local =
         new ResyncPlanner.LocalLog(
             1, false, 7, false, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
-    ResyncPlanner.Choice choice =
-        choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+    ResyncPlanner.Choice choice = choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
     assertThat(choice.source()).isNull();
     assertThat(choice.complete()).isFalse();
     assertThat(choice.reason()).contains("leads in term 6").contains("has seen term 7");
@@ -115,8 +117,7 @@ private static PeerLog absent(int broker) {
     ResyncPlanner.LocalLog local =
         new ResyncPlanner.LocalLog(
             1, false, 7, true, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
-    ResyncPlanner.Choice choice =
-        choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
+    ResyncPlanner.Choice choice = choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
     assertThat(choice.source().broker()).isEqualTo(2);
   }
 
@@ -150,44 +151,43 @@ private static PeerLog absent(int broker) {
     assertThat(choose(local(true, 9, 4), OTHERS, peers).complete())
         .as("the local log is equally up to date")
         .isTrue();
-    assertThat(choose(local(true, 8, 4), OTHERS, peers).source().broker())
-        .isEqualTo(3);
+    assertThat(choose(local(true, 8, 4), OTHERS, peers).source().broker()).isEqualTo(3);
   }
 
   @Example
   void withoutLeaderRequiresIntactLogs() {
     PeerLog intact = peer(3, true, true, 0, 9, 2);
     ResyncPlanner.Choice other =
-        choose(
-            local(true, 9, 2), OTHERS, List.of(peer(2, false, false, 0, 3, 2), intact));
+        choose(local(true, 9, 2), OTHERS, List.of(peer(2, false, false, 0, 3, 2), intact));
     assertThat(other.complete()).isFalse();
     assertThat(other.source()).isNull();
     assertThat(other.reason()).contains("on broker 2 has lost entries");
 
     ResyncPlanner.Choice self =
-        choose(
-            local(false, 9, 2), OTHERS, List.of(peer(2, false, true, 0, 9, 2), intact));
+        choose(local(false, 9, 2), OTHERS, List.of(peer(2, false, true, 0, 9, 2), intact));
     assertThat(self.complete()).isFalse();
     assertThat(self.reason()).contains("on broker 1 has lost entries");
 
-    ResyncPlanner.Choice gone =
-        choose(local(true, 9, 2), OTHERS, List.of(absent(2), intact));
+    ResyncPlanner.Choice gone = choose(local(true, 9, 2), OTHERS, List.of(absent(2), intact));
     assertThat(gone.complete()).isFalse();
     assertThat(gone.reason()).contains("on broker 2 has lost entries");
   }
 
   @Example
-void permittedLossStillRequiresEveryReplica() {
-ResyncPlanner.LocalLog local = local(false, 5, 2);
-PeerLog salvaged = peer(2, false, false, 0, 9, 2);
-PeerLog shorter = peer(3, true, true, 0, 3, 2);
-assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, shorter), true).source()).isEqualTo(salvaged);
-assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged), true).reason()).contains("no response from broker 3");
-assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, absent(3)), true).reason()).contains("on broker 3 has lost entries");
-}
+  void permittedLossStillRequiresEveryReplica() {
+    ResyncPlanner.LocalLog local = local(false, 5, 2);
+    PeerLog salvaged = peer(2, false, false, 0, 9, 2);
+    PeerLog shorter = peer(3, true, true, 0, 3, 2);
+    assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, shorter), true).source())
+        .isEqualTo(salvaged);
+    assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged), true).reason())
+        .contains("no response from broker 3");
+    assertThat(ResyncPlanner.choose(local, OTHERS, List.of(salvaged, absent(3)), true).reason())
+        .contains("on broker 3 has lost entries");
+  }
 
-@Example
-void singleReplicaIsCompleteOnlyIfIntact() {
+  @Example
+  void singleReplicaIsCompleteOnlyIfIntact() {
     assertThat(choose(local(true, 9, 2), List.of(), List.of()).complete()).isTrue();
     assertThat(choose(local(false, 9, 2), List.of(), List.of()).complete()).isFalse();
   }
