@@ -133,7 +133,12 @@ final class ApiLayer {
     boolean faultsAllowed = context.config.get(BrokerConfig.FAULTS_ALLOWED);
     routes.add(
         ApiKind.NETWORK_FAULTS,
-        new NetworkFaultsHandler(context.self.id(), faultsAllowed, faults, raft.network::hasPeer));
+        new NetworkFaultsHandler(
+            context.self.id(),
+            faultsAllowed,
+            faults,
+            raft.network::hasPeer,
+            partitions.transfers::transferAllInBackground));
     ReplicaSource source = new ReplicaSource(context.disk, raft.replicas::source);
     new ReplicaApis(source, raft.replicas::has, context.diskPool).register(routes);
     var admin =

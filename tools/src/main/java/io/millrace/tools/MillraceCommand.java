@@ -13,6 +13,7 @@ import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.dlq.DlqCommand;
 import io.millrace.tools.fault.FaultCommands;
 import io.millrace.tools.fault.LoadCommand;
+import io.millrace.tools.fault.torture.TortureCommand;
 import io.millrace.tools.group.GroupCommand;
 import io.millrace.tools.local.BrokerCommand;
 import io.millrace.tools.local.ClusterCommand;
@@ -46,7 +47,7 @@ import picocli.CommandLine.ScopeType;
       QuickstartCommand.class, ClusterCommand.class, BrokerCommand.class, TopicCommand.class,
       GroupCommand.class, PartitionCommand.class, ReplicaCommand.class, ProduceCommand.class,
       ConsumeCommand.class, DlqCommand.class, WhereCommand.class, LoadCommand.class,
-      BenchCommand.class, LogCommand.class
+      TortureCommand.class, BenchCommand.class, LogCommand.class
     })
 public final class MillraceCommand {
   private static final String LOGGING_PROPERTY = "logback.configurationFile";

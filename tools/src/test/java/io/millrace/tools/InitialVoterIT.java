@@ -20,7 +20,7 @@ class InitialVoterIT {
   /** A broker that never registered is missing from the broker list that status starts from. */
   @Test
   void statusFailsUntilEveryInitialVoterHasJoined() throws IOException {
-    int port = RunningCluster.freePorts();
+    int port = FreePorts.find(3);
     LocalCluster.openOrCreate(
         new ClusterHome(home), new LocalCluster.Settings(3, port, null, "256m", null));
     var terminal = new TestTerminal(home).with("MILLRACE_BOOTSTRAP", "127.0.0.1:" + port);

@@ -8,8 +8,6 @@ import com.google.gson.JsonParser;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,11 +27,6 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   private static final Duration HEALTHY_LIMIT = Duration.ofSeconds(60);
   private static final int LOG_LINES = 40;
 
-  /** Below the ephemeral port range, so that no outgoing connection takes a broker's port. */
-  private static final int FIRST_PORT = 20_000;
-
-  private static final int LAST_PORT = 32_000;
-
   private final int brokers;
   private Path home;
   private TestTerminal terminal;
@@ -48,7 +41,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   public void beforeAll(ExtensionContext context) throws IOException {
     home = Files.createTempDirectory("millrace-cli");
     terminal = new TestTerminal(home);
-    basePort = freePorts();
+    basePort = FreePorts.find(BROKERS);
     succeed(
         "cluster",
         "up",
@@ -155,27 +148,6 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
       for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(path);
       }
-    }
-  }
-
-  static int freePorts() throws IOException {
-    // Start at a port that depends on the PID, so that parallel builds rarely collide.
-    int range = LAST_PORT - FIRST_PORT;
-    int start = (int) (ProcessHandle.current().pid() * 7 % range);
-    for (int i = 0; i < range; i += BROKERS) {
-      int port = FIRST_PORT + (start + i) % (range - BROKERS);
-      if (isFree(port) && isFree(port + 1) && isFree(port + 2)) {
-        return port;
-      }
-    }
-    throw new IOException("no three free ports from " + FIRST_PORT + " to " + LAST_PORT);
-  }
-
-  private static boolean isFree(int port) {
-    try (var socket = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
-      return socket.isBound();
-    } catch (IOException taken) {
-      return false;
     }
   }
 }

@@ -18,10 +18,15 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Handles NETWORK_FAULTS, which reads or atomically replaces the injected faults between this
- * broker and its peers. Requires {@code faults.allowed=true}.
+ * broker and its peers. It can also skew the clock and trigger leadership transfers. Requires
+ * {@code faults.allowed=true}.
  */
 public record NetworkFaultsHandler(
-    int brokerId, boolean allowed, NetworkFaults faults, IntPredicate isPeer)
+    int brokerId,
+    boolean allowed,
+    NetworkFaults faults,
+    IntPredicate isPeer,
+    Runnable transferLeadership)
     implements RequestHandler {
 
   private static final Logger LOG = LoggerFactory.getLogger(NetworkFaultsHandler.class);
@@ -70,6 +75,10 @@ public record NetworkFaultsHandler(
       faults.heal();
     } else {
       faults.replace(links);
+    }
+    faults.skewClock(header.getClockSkewMillis());
+    if (header.getTransferLeadership()) {
+      transferLeadership.run();
     }
     LOG.warn("A client set the injected network faults to {}", faults);
   }

@@ -78,6 +78,7 @@ public final class NetworkFaults {
   private final DoubleSupplier random;
   private volatile Map<Integer, Link> links = Map.of();
   private volatile boolean isolatedFromAll;
+  private volatile long clockSkewMillis;
 
   public NetworkFaults() {
     this(() -> ThreadLocalRandom.current().nextDouble());
@@ -120,6 +121,15 @@ public final class NetworkFaults {
   /** Returns the faults by peer, ignoring {@link #isolateFromAll}. */
   public Map<Integer, Link> active() {
     return links;
+  }
+
+  /** Shifts the wall clock that this broker uses and reports to its peers. 0 restores it. */
+  public void skewClock(long millis) {
+    clockSkewMillis = millis;
+  }
+
+  public long wallClockMillis() {
+    return System.currentTimeMillis() + clockSkewMillis;
   }
 
   boolean isActive() {

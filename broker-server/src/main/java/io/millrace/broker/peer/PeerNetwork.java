@@ -82,7 +82,7 @@ public final class PeerNetwork implements AutoCloseable {
   private final EventLoop controlLoop;
 
   private final PeerDisks disks = new PeerDisks();
-  private final ClusterClock clock = new ClusterClock();
+  private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
   private final NetworkFaults faults;
@@ -112,6 +112,7 @@ public final class PeerNetwork implements AutoCloseable {
     this.controlLoop = eventLoops.next();
 
     this.faults = faults;
+    this.clock = new ClusterClock(faults::wallClockMillis, () -> System.nanoTime() / 1_000_000);
   }
 
   public LocalIdentity identity() {

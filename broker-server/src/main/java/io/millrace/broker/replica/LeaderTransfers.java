@@ -122,6 +122,11 @@ public final class LeaderTransfers implements AutoCloseable {
         .whenComplete((result, failure) -> FatalErrorHandler.reportIfError(failure));
   }
 
+  /** Starts transferring all partition leaderships. Used for fault injection. */
+  public void transferAllInBackground() {
+    worker.execute(() -> beginTransfers(true));
+  }
+
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   public void transferAll(long maxMillis) throws InterruptedException {
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);

@@ -37,6 +37,7 @@ class NetworkFaultsHandlerTest {
           .build();
 
   private final NetworkFaults faults = new NetworkFaults();
+  private int transfers;
 
   private NetworkFaultsResponse handle(boolean allowed, NetworkFaultsRequest header) {
     EmbeddedChannel decoder = new EmbeddedChannel(new FrameDecoder(() -> 1 << 20));
@@ -46,7 +47,7 @@ class NetworkFaultsHandlerTest {
     Frame frame = decoder.readInbound();
     RecordingResponder responder = new RecordingResponder();
     try {
-      new NetworkFaultsHandler(1, allowed, faults, id -> id == 2 || id == 3)
+      new NetworkFaultsHandler(1, allowed, faults, id -> id == 2 || id == 3, () -> transfers++)
           .handle(new RequestContext(new FakeConnection(), frame), responder);
     } finally {
       frame.release();
@@ -78,6 +79,18 @@ class NetworkFaultsHandlerTest {
     assertThat(handle(true, replace(CUT_TO_2)).getFaultsList()).containsExactly(CUT_TO_2);
     assertThat(handle(true, replace()).getFaultsList()).isEmpty();
     assertThat(faults.active()).isEmpty();
+  }
+
+  @Test
+  void skewsClockAndTransfersLeadership() {
+    long day = 86_400_000;
+    long before = System.currentTimeMillis();
+    handle(true, replace().toBuilder().setClockSkewMillis(day).setTransferLeadership(true).build());
+    assertThat(faults.wallClockMillis()).isGreaterThanOrEqualTo(before + day);
+
+    handle(true, replace());
+    assertThat(faults.wallClockMillis()).isLessThan(before + day);
+    assertThat(transfers).isEqualTo(1);
   }
 
   @Test

@@ -177,7 +177,7 @@ public final class LoadCommand implements Callable<Integer> {
       fields.put("unknownUnchecked", counts.unknownUnchecked());
       fields.put("read", counts.read());
       fields.put("unread", counts.unread());
-      for (Violation violation : Violation.values()) {
+      for (Violation violation : Violation.OF_RECORDS) {
         fields.put(Formats.of(violation), counts.violations(violation));
       }
     }

@@ -1,6 +1,9 @@
 package io.millrace.tools.fault;
 
-/** A broken guarantee, as detected by {@link LoadVerifier}. */
+import java.util.EnumSet;
+import java.util.Set;
+
+/** A broken guarantee. */
 public enum Violation {
   LOST("acknowledged but missing"),
   DUPLICATED("stored more than once"),
@@ -11,7 +14,16 @@ public enum Violation {
   FOREIGN("stored but never sent"),
   GAP("offsets were skipped"),
   REREAD("the reader returned an offset twice"),
-  UNREADABLE("the reader failed permanently");
+  UNREADABLE("the reader failed permanently"),
+  STALE("a lookup missed an earlier write"),
+  REWOUND("a committed offset went back"),
+  UNFENCED("a fenced group member committed"),
+  OVERDRAWN("a consumer exceeded its prefetch credit"),
+  DIVERGED("replicas hold different entries"),
+  UNAVAILABLE("a broker or client failed, or did not recover in time");
+
+  /** The violations that {@link LoadVerifier} detects. The others need a torture run. */
+  static final Set<Violation> OF_RECORDS = EnumSet.range(LOST, UNREADABLE);
 
   private final String description;
 

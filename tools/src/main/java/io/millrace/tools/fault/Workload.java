@@ -33,6 +33,8 @@ public final class Workload implements AutoCloseable {
     AckListener NONE = (ack, sentNanos, ackNanos) -> {};
 
     void onAck(RecordMetadata ack, long sentNanos, long ackNanos);
+
+    default void onFailure(Throwable error, long sentNanos) {}
   }
 
   private final Producer<byte[], byte[]> producer;
@@ -78,6 +80,7 @@ public final class Workload implements AutoCloseable {
           } else {
             acks.stillWaiting(now);
             verifier.failed(key, number, Outcomes.outcomeOf(error));
+            listener.onFailure(error, sentNanos);
           }
         });
   }

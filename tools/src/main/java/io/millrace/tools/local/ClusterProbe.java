@@ -22,7 +22,7 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 
 /** Collects the status and metadata of all brokers into a {@link ClusterView}. Not thread-safe. */
-final class ClusterProbe {
+public final class ClusterProbe {
   static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
   private static final long POLL_MILLIS = 150;
 
@@ -67,6 +67,18 @@ final class ClusterProbe {
       }
       return view;
     }
+  }
+
+  /** Waits until brokers 1 to n are fully healthy. Returns the problems left at the timeout. */
+  public static List<String> awaitHealthy(
+      MillraceClient client, List<String> addresses, Duration timeout) throws InterruptedException {
+    var brokers = new ArrayList<ClusterView.Broker>();
+    for (String address : addresses) {
+      brokers.add(new ClusterView.Broker(brokers.size() + 1, address, ProcessState.RUNNING));
+    }
+    return new ClusterProbe(client, brokers)
+        .await(timeout, view -> view.problems().isEmpty())
+        .problems();
   }
 
   /** Polls until the condition holds or the timeout expires, and returns the last view. */

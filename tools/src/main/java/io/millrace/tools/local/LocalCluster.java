@@ -193,14 +193,7 @@ public final class LocalCluster {
       List<Integer> ids, List<String> javaOptions, Duration timeout, Progress progress)
       throws IOException, InterruptedException {
     var elapsed = Stopwatch.start();
-    for (BrokerProcess broker : launch(ids, javaOptions)) {
-      int id = broker.id();
-      if (!Waits.until(timeout.minusNanos(elapsed.nanos()), broker::isReady)) {
-        throw new CommandException(
-            "broker %d is still starting after %s; see %s", id, elapsed, home.logFile(id));
-      }
-      progress.step("broker %d is listening on %s (%s)", id, file.member(id).address(), elapsed);
-    }
+    startProcesses(ids, javaOptions, timeout, progress);
     if (brokersIn(ProcessState.RUNNING).size() * 2 > file.brokers().size()) {
       ClusterView view =
           ClusterProbe.await(
@@ -209,6 +202,21 @@ public final class LocalCluster {
           view.faults().isEmpty()
               ? "the brokers are connected and have elected a metadata leader (" + elapsed + ")"
               : "network faults are active; remove them with: bin/millrace cluster heal");
+    }
+  }
+
+  /** Starts brokers and waits only until they are listening. */
+  public void startProcesses(
+      List<Integer> ids, List<String> javaOptions, Duration timeout, Progress progress)
+      throws IOException, InterruptedException {
+    var elapsed = Stopwatch.start();
+    for (BrokerProcess broker : launch(ids, javaOptions)) {
+      int id = broker.id();
+      if (!Waits.until(timeout.minusNanos(elapsed.nanos()), broker::isReady)) {
+        throw new CommandException(
+            "broker %d is still starting after %s; see %s", id, elapsed, home.logFile(id));
+      }
+      progress.step("broker %d is listening on %s (%s)", id, file.member(id).address(), elapsed);
     }
   }
 
@@ -307,7 +315,7 @@ public final class LocalCluster {
   }
 
   /** Stops all brokers. Returns the IDs of those that missed the timeout and were killed. */
-  List<Integer> down(Duration timeout) throws IOException, InterruptedException {
+  public List<Integer> down(Duration timeout) throws IOException, InterruptedException {
     for (int id : file.ids()) {
       broker(id).requestStop();
     }
@@ -324,7 +332,7 @@ public final class LocalCluster {
   }
 
   /** Deletes a stopped broker's data. At its next start it joins the cluster as an empty broker. */
-  void wipe(int id) throws IOException {
+  public void wipe(int id) throws IOException {
     FileChannel lock = lockAndReload();
     try (lock) {
       Member member = file.member(id);

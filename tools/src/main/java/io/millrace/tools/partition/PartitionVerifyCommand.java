@@ -2,41 +2,21 @@ package io.millrace.tools.partition;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.client.internal.admin.ClusterOperations;
-import io.millrace.common.MillraceException;
-import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.protocol.message.EntriesDigest;
-import io.millrace.protocol.message.PartitionDigestsRequest;
-import io.millrace.protocol.message.PartitionDigestsResponse;
-import io.millrace.protocol.message.ReplicaRole;
-import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.partition.DigestComparison.Mismatch;
 import io.millrace.tools.topic.Topics;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * {@code millrace partition verify}: compares the index, term and checksum of every entry that all
- * replicas have applied.
- */
+/** {@code millrace partition verify}. */
 @Command(
     name = "verify",
     description = {
@@ -45,12 +25,6 @@ import picocli.CommandLine.Parameters;
           + " differ, are unreadable or are unavailable."
     })
 final class PartitionVerifyCommand implements Callable<Integer> {
-
-  /** Ranges per comparison. A mismatching range is subdivided again. */
-  private static final int RANGES = 64;
-
-  /** A broker reads up to 64 MiB per request. */
-  private static final Duration DIGEST_TIMEOUT = Duration.ofSeconds(60);
 
   private final CommandContext context;
 
@@ -69,13 +43,6 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     this.context = context;
   }
 
-  /** The result for one partition. An empty problem means that the replicas are equal. */
-  private record Verdict(List<Integer> brokers, DigestComparison compared, String problem) {
-    boolean isEqual() {
-      return problem.isEmpty();
-    }
-  }
-
   @Override
   public Integer call() throws InterruptedException {
     var rows = new Rows(List.of("partition", "brokers", "firstEntry", "lastEntry", "result"));
@@ -86,10 +53,11 @@ final class PartitionVerifyCommand implements Callable<Integer> {
       if (partition != null) {
         Topics.requirePartition(topic, partition, described.partitions().size());
       }
-      Map<Integer, BrokerStatusResponse> statuses = statuses(admin);
+      var verifier =
+          new ReplicaVerifier(admin, topic, connect.requestTimeout(), context.progress()::step);
       for (TopicDescription.Partition each : described.partitions()) {
         if (partition == null || partition == each.partition()) {
-          Verdict verdict = verify(admin, each, statuses);
+          ReplicaVerifier.Verdict verdict = verifier.verify(each);
           equal &= verdict.isEqual();
           DigestComparison compared = verdict.compared();
           boolean nothing = compared == null || compared.comparedTo() == 0;
@@ -107,159 +75,5 @@ final class PartitionVerifyCommand implements Callable<Integer> {
     fields.put("partitions", rows);
     context.output().fields(fields);
     return equal ? ExitCodes.OK : ExitCodes.FAILED;
-  }
-
-  private Map<Integer, BrokerStatusResponse> statuses(Admin admin) throws InterruptedException {
-    ClusterDescription cluster = Calls.await(admin.describeCluster(), connect.requestTimeout());
-    var byBroker = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    cluster
-        .brokers()
-        .forEach(
-            each -> byBroker.put(each.id(), ClusterOperations.of(admin).brokerStatus(each.id())));
-    var statuses = new TreeMap<Integer, BrokerStatusResponse>();
-    for (var each : byBroker.entrySet()) {
-      try {
-        statuses.put(each.getKey(), Calls.await(each.getValue(), connect.requestTimeout()));
-      } catch (MillraceException e) {
-        context.progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
-      }
-    }
-    return statuses;
-  }
-
-  private Verdict verify(
-      Admin admin,
-      TopicDescription.Partition described,
-      Map<Integer, BrokerStatusResponse> statuses)
-      throws InterruptedException {
-    var replicas = new TreeMap<Integer, ReplicaStatus>();
-    var missing = new ArrayList<String>();
-    for (TopicDescription.Replica replica : described.replicas()) {
-      ReplicaStatus status = statusOf(statuses.get(replica.broker()), described.partition());
-      if (status == null) {
-        missing.add("broker " + replica.broker() + " is unreachable");
-      } else if (status.getRole() == ReplicaRole.ROLE_NONE) {
-        missing.add(
-            "the replica of broker " + replica.broker() + " is down: " + status.getReason());
-      } else {
-        replicas.put(replica.broker(), status);
-      }
-    }
-    List<Integer> brokers = List.copyOf(replicas.keySet());
-    String problem = String.join("; ", missing);
-    if (replicas.isEmpty()) {
-      return new Verdict(brokers, null, problem.isEmpty() ? "no replica is known" : problem);
-    }
-    long from = replicas.values().stream().mapToLong(ReplicaStatus::getFirstIndex).max().orElse(1);
-    long next =
-        1 + replicas.values().stream().mapToLong(ReplicaStatus::getAppliedIndex).min().orElse(0);
-    String group = replicas.values().iterator().next().getGroup();
-    try {
-      DigestComparison compared = compare(admin, brokers, group, from, next);
-      String found =
-          compared.comparedTo() == 0
-              ? nothingCompared(replicas)
-              : compared.mismatch() == null
-                  ? ""
-                  : "differ: " + narrowed(admin, brokers, group, compared.mismatch());
-      return new Verdict(
-          brokers, compared, found + (found.isEmpty() || problem.isEmpty() ? "" : "; ") + problem);
-    } catch (MillraceException e) {
-      return new Verdict(brokers, null, "cannot be read: " + e.getMessage());
-    }
-  }
-
-  /**
-   * Explains why no entry was compared. Returns an empty string if the replicas end at the same
-   * index and have nothing to compare, as in a new partition.
-   */
-  static String nothingCompared(Map<Integer, ReplicaStatus> replicas) {
-    Comparator<Map.Entry<Integer, ReplicaStatus>> byEnd =
-        Comparator.comparingLong(each -> each.getValue().getAppliedIndex());
-    var shortest = replicas.entrySet().stream().min(byEnd).orElseThrow();
-    long end = shortest.getValue().getAppliedIndex();
-    long longestEnd =
-        replicas.values().stream().mapToLong(ReplicaStatus::getAppliedIndex).max().orElseThrow();
-    long begin =
-        replicas.values().stream().mapToLong(ReplicaStatus::getFirstIndex).max().orElseThrow();
-    if (begin <= end) {
-      return "nothing could be compared: entries "
-          + begin
-          + " to "
-          + end
-          + " were deleted during the comparison";
-    }
-    return end == longestEnd
-        ? ""
-        : "nothing could be compared: broker "
-            + shortest.getKey()
-            + " ends at entry "
-            + end
-            + ", others begin at "
-            + begin;
-  }
-
-  private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
-    return broker == null
-        ? null
-        : broker.getReplicasList().stream()
-            .filter(each -> each.getTopic().equals(topic) && each.getPartition() == number)
-            .findFirst()
-            .orElse(null);
-  }
-
-  private DigestComparison compare(
-      Admin admin, List<Integer> brokers, String group, long from, long next)
-      throws InterruptedException {
-    long each = Math.max(1, (next - from + RANGES - 1) / RANGES);
-    var byBroker = new TreeMap<Integer, List<EntriesDigest>>();
-    for (int broker : brokers) {
-      byBroker.put(broker, digests(admin, broker, group, from, next, each));
-    }
-    return DigestComparison.of(byBroker);
-  }
-
-  /** Fetches the digests for {@code [from, next)}, using several requests if necessary. */
-  private List<EntriesDigest> digests(
-      Admin admin, int broker, String group, long from, long next, long each)
-      throws InterruptedException {
-    var all = new ArrayList<EntriesDigest>();
-    long at = from;
-    while (at < next) {
-      PartitionDigestsResponse response =
-          Calls.await(
-              ClusterOperations.of(admin)
-                  .digests(
-                      broker,
-                      PartitionDigestsRequest.newBuilder()
-                          .setGroup(group)
-                          .setFromIndex(at)
-                          .setNextIndex(next)
-                          .setEntriesEach(each)
-                          .build()),
-              DIGEST_TIMEOUT);
-      all.addAll(response.getDigestsList());
-      if (response.getNextIndex() <= at) {
-        break; // The broker has no more entries.
-      }
-      at = response.getNextIndex();
-    }
-    return all;
-  }
-
-  /** Narrows a mismatching range down to its first differing entry. */
-  private Mismatch narrowed(Admin admin, List<Integer> brokers, String group, Mismatch coarse)
-      throws InterruptedException {
-    Mismatch now = coarse;
-    while (now.nextIndex() - now.firstIndex() > 1) {
-      DigestComparison finer = compare(admin, brokers, group, now.firstIndex(), now.nextIndex());
-      if (finer.mismatch() == null
-          || finer.mismatch().nextIndex() - finer.mismatch().firstIndex()
-              >= now.nextIndex() - now.firstIndex()) {
-        return now; // Part of the range was deleted concurrently.
-      }
-      now = finer.mismatch();
-    }
-    return now;
   }
 }

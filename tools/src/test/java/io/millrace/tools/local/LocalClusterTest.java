@@ -8,6 +8,7 @@ import io.millrace.broker.datadir.DirectoryLock;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.tools.FreePorts;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
@@ -46,30 +47,13 @@ class LocalClusterTest {
     return new LocalCluster.Settings(brokers, basePort, null, null, null);
   }
 
-  private static int freePorts(int count) throws IOException {
-    for (int port = 23_000; port < 60_000; port += count) {
-      boolean free = true;
-      for (int i = 0; i < count && free; i++) {
-        try (var socket = new ServerSocket(port + i, 1, InetAddress.getLoopbackAddress())) {
-          free = socket.isBound();
-        } catch (IOException taken) {
-          free = false;
-        }
-      }
-      if (free) {
-        return port;
-      }
-    }
-    throw new IOException("no free ports");
-  }
-
   private LocalCluster create(int brokers) throws IOException {
-    return LocalCluster.openOrCreate(home, settings(brokers, freePorts(brokers)));
+    return LocalCluster.openOrCreate(home, settings(brokers, FreePorts.find(brokers)));
   }
 
   @Test
   void storesSettings() throws IOException {
-    int port = freePorts(3);
+    int port = FreePorts.find(3);
     LocalCluster created =
         LocalCluster.openOrCreate(home, new LocalCluster.Settings(3, port, null, "300m", null));
 

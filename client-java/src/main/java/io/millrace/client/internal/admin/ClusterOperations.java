@@ -1,9 +1,11 @@
 package io.millrace.client.internal.admin;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
@@ -134,10 +136,23 @@ public final class ClusterOperations {
     return networkFaults(brokerId, request.addAllFaults(faults));
   }
 
-  private CompletableFuture<List<PeerFaults>> networkFaults(
+  public CompletableFuture<List<PeerFaults>> networkFaults(
       int brokerId, NetworkFaultsRequest.Builder request) {
     return toBroker(brokerId, Api.NETWORK_FAULTS, ctx -> request.setContext(ctx).build())
         .thenApply(NetworkFaultsResponse::getFaultsList);
+  }
+
+  /** Sends any request to a partition's leader. {@code entry} receives the topic id. */
+  public <E, T> CompletableFuture<T> toLeader(
+      TopicPartition partition,
+      PartitionCall.Format<E, ?, T> format,
+      Function<ByteString, E> entry) {
+    var results =
+        context
+            .requests()
+            .toLeaders(
+                format, List.of(partition), context.newDeadline(), (tp, id) -> entry.apply(id));
+    return context.callbacks().deliver(results.get(partition));
   }
 
   /** Computes moves that would balance the given topics, or all topics if none is given. */

@@ -7,7 +7,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /** Tests the result when no entry could be compared. */
-class PartitionVerifyCommandTest {
+class ReplicaVerifierTest {
 
   private static ReplicaStatus replica(long first, long applied) {
     return ReplicaStatus.newBuilder().setFirstIndex(first).setAppliedIndex(applied).build();
@@ -17,29 +17,27 @@ class PartitionVerifyCommandTest {
   void emptyPartitionIsEqual() {
     var empty = replica(1, 0);
 
-    assertThat(PartitionVerifyCommand.nothingCompared(Map.of(1, empty, 2, empty))).isEmpty();
+    assertThat(ReplicaVerifier.nothingCompared(Map.of(1, empty, 2, empty))).isEmpty();
   }
 
   /** Replicas delete segments at different times. */
   @Test
   void fullyDeletedLogWithSameEndIsEqual() {
-    assertThat(
-            PartitionVerifyCommand.nothingCompared(
-                Map.of(1, replica(101, 100), 2, replica(1, 100))))
+    assertThat(ReplicaVerifier.nothingCompared(Map.of(1, replica(101, 100), 2, replica(1, 100))))
         .isEmpty();
   }
 
   @Test
   void reportsDisjointLogs() {
     assertThat(
-            PartitionVerifyCommand.nothingCompared(
+            ReplicaVerifier.nothingCompared(
                 Map.of(1, replica(5000, 9000), 2, replica(5000, 9001), 3, replica(1, 1000))))
         .isEqualTo("nothing could be compared: broker 3 ends at entry 1000, others begin at 5000");
   }
 
   @Test
   void reportsEntriesDeletedDuringComparison() {
-    assertThat(PartitionVerifyCommand.nothingCompared(Map.of(1, replica(5, 9), 2, replica(7, 12))))
+    assertThat(ReplicaVerifier.nothingCompared(Map.of(1, replica(5, 9), 2, replica(7, 12))))
         .isEqualTo("nothing could be compared: entries 7 to 9 were deleted during the comparison");
   }
 }

@@ -1,0 +1,89 @@
+package io.millrace.tools.fault.torture;
+
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.records.Outcomes;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Future;
+import java.util.function.Supplier;
+
+/** The operations and faults of a run. Times are seconds since its start. Thread-safe. */
+final class History {
+
+  /** How an operation ended. {@code FAIL} promises that it had no effect. */
+  enum Status {
+    OK,
+    FAIL,
+    UNKNOWN
+  }
+
+  record Operation(String name, String details, double invoked, double completed, Status status) {
+    long millis() {
+      return Math.round((completed - invoked) * 1000);
+    }
+  }
+
+  /** The time during which a fault was active. An active fault ends at infinity. */
+  record Band(Fault fault, int broker, double start, double end) {}
+
+  /** The result of a call. The value is null unless the status is {@code OK}. */
+  record Result<T>(Status status, T value) {
+    boolean isOk() {
+      return status == Status.OK;
+    }
+  }
+
+  private final Stopwatch clock = Stopwatch.start();
+  private final Instant startTime = Instant.now().truncatedTo(ChronoUnit.MILLIS);
+  private final List<Operation> operations = new ArrayList<>();
+  private final List<Band> bands = new ArrayList<>();
+
+  /** Invokes an operation, waits for it and records it. Throws if the client never completes it. */
+  <T> Result<T> call(String name, Object arguments, Supplier<Future<T>> operation)
+      throws InterruptedException {
+    long invoked = System.nanoTime();
+    try {
+      T value = Calls.await(operation.get(), Torture.RECOVERY_TIMEOUT);
+      return new Result<>(completed(name, arguments + " -> " + value, invoked, null), value);
+    } catch (MillraceException e) {
+      return new Result<>(completed(name, arguments.toString(), invoked, e), null);
+    }
+  }
+
+  /** Records an operation that has just ended. The error is null if it succeeded. */
+  synchronized Status completed(String name, String details, long invokedNanos, Throwable error) {
+    Status status = Status.OK;
+    if (error != null) {
+      status = Outcomes.outcomeOf(error) == Outcome.NOT_DONE ? Status.FAIL : Status.UNKNOWN;
+    }
+    String text = error == null ? details : details + " -> " + error.getMessage();
+    double invoked = (invokedNanos - clock.startNanos()) / 1e9;
+    operations.add(new Operation(name, text, invoked, seconds(), status));
+    return status;
+  }
+
+  synchronized void faultStarted(Fault fault, int broker) {
+    bands.add(new Band(fault, broker, seconds(), Double.POSITIVE_INFINITY));
+    completed("fault", fault + " " + broker, System.nanoTime(), null);
+  }
+
+  synchronized void faultsEnded() {
+    bands.replaceAll(
+        band -> new Band(band.fault, band.broker, band.start, Math.min(band.end, seconds())));
+    completed("heal", "", System.nanoTime(), null);
+  }
+
+  double seconds() {
+    return clock.seconds();
+  }
+
+  synchronized Report report(List<String> violations) {
+    return new Report(
+        startTime, seconds(), List.copyOf(operations), List.copyOf(bands), violations);
+  }
+}

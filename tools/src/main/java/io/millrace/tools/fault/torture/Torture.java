@@ -1,0 +1,208 @@
+package io.millrace.tools.fault.torture;
+
+import io.millrace.client.ClientConfig;
+import io.millrace.client.MillraceClient;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Threads;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.fault.Violation;
+import io.millrace.tools.local.ClusterProbe;
+import io.millrace.tools.partition.ReplicaVerifier;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+
+/** One run of all workloads under a fault schedule. It ends early at the first violation. */
+public final class Torture {
+
+  /** The liveness bound: the time that the cluster has to recover once all faults have ended. */
+  static final Duration RECOVERY_TIMEOUT = Duration.ofSeconds(90);
+
+  private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
+
+  /** Created and finished in this order. The first one owns the main topic. */
+  private static final List<TortureWorkload.Factory> WORKLOADS =
+      List.of(
+          RecordWorkload::new,
+          GroupWorkload::new,
+          OffsetWorkload::new,
+          FencingWorkload::new,
+          TopicWorkload::new,
+          RetentionWorkload::new);
+
+  private final TestCluster cluster;
+  private final History history = new History();
+  private final Checker checker = new Checker();
+  private final List<MillraceClient> clients = new ArrayList<>();
+  private final List<TortureWorkload> workloads = new ArrayList<>();
+  private final List<Future<Void>> threads = new ArrayList<>();
+  private final CountDownLatch stopped = new CountDownLatch(1);
+  private final MillraceClient client;
+  private final Nemesis nemesis;
+
+  /** Whether a broker has lost data that may not have been repaired yet. */
+  private boolean repairPending;
+
+  private Torture(TestCluster cluster) {
+    this.cluster = cluster;
+    this.client = connect();
+    this.nemesis = new Nemesis(cluster, client.admin(), history);
+  }
+
+  /**
+   * Tests a new, running cluster of at least three brokers.
+   *
+   * @param seed seeds the choices of the workloads
+   * @param rate records per second for the main topic
+   */
+  public static Report run(TestCluster cluster, Iterator<Step> schedule, long seed, double rate)
+      throws IOException, InterruptedException {
+    var torture = new Torture(cluster);
+    try {
+      torture.startWorkloads(new Random(seed), rate);
+      torture.apply(schedule);
+    } catch (CommandException | MillraceException e) {
+      torture.checker.report(Violation.UNAVAILABLE, e.getMessage());
+    } finally {
+      torture.close();
+    }
+    return torture.history.report(torture.checker.violations());
+  }
+
+  private MillraceClient connect() {
+    var config = ClientConfig.builder(cluster.addresses()).requestTimeout(REQUEST_TIMEOUT).build();
+    MillraceClient connected = MillraceClient.connect(config);
+    clients.add(connected);
+    return connected;
+  }
+
+  private void startWorkloads(Random seeds, double rate) throws InterruptedException {
+    int brokers = cluster.addresses().size();
+    for (TortureWorkload.Factory factory : WORKLOADS) {
+      var random = new Random(seeds.nextLong());
+      TortureWorkload workload =
+          factory.create(
+              new TortureWorkload.Context(connect(), history, checker, random, brokers, rate));
+      workloads.add(workload);
+      threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
+    }
+  }
+
+  private Void repeat(TortureWorkload workload) throws InterruptedException {
+    Duration pause = Duration.ZERO;
+    while (!stopped.await(pause.toMillis(), TimeUnit.MILLISECONDS)) {
+      pause = workload.step();
+    }
+    return null;
+  }
+
+  private boolean hasFailed() {
+    return !checker.violations().isEmpty() || threads.stream().anyMatch(Future::isDone);
+  }
+
+  private void apply(Iterator<Step> schedule) throws IOException, InterruptedException {
+    recover();
+    while (!hasFailed() && schedule.hasNext()) {
+      apply(schedule.next());
+    }
+    recover();
+    stopped.countDown();
+    for (Future<Void> thread : threads) {
+      Calls.await(thread, RECOVERY_TIMEOUT);
+    }
+    for (TortureWorkload workload : workloads) {
+      if (checker.violations().isEmpty()) {
+        workload.finish();
+      }
+    }
+  }
+
+  private void apply(Step step) throws IOException, InterruptedException {
+    if (step.fault() == Fault.WIPE || step.fault() == Fault.CORRUPT) {
+      // The guarantees cover data loss on a minority, which is one of three replicas.
+      if (repairPending) {
+        recover();
+      }
+      repairPending = true;
+    }
+    nemesis.inject(step);
+    Waits.until(Duration.ofMillis(step.millis()), this::hasFailed);
+    switch (step.then()) {
+      case RECOVER -> recover();
+      case HEAL -> nemesis.heal();
+      case OVERLAP -> {}
+    }
+  }
+
+  /** Ends all faults, and waits for full health, equal replicas and new records everywhere. */
+  private void recover() throws IOException, InterruptedException {
+    nemesis.heal();
+    var elapsed = Stopwatch.start();
+    var before = new HashMap<TopicPartition, Long>();
+    RecordWorkload.PARTITIONS.forEach(
+        partition -> before.put(partition, checker.highWatermark(partition)));
+    var problems = new ArrayList<String>();
+    boolean recovered =
+        Waits.until(
+            RECOVERY_TIMEOUT,
+            200,
+            () -> {
+              problems.clear();
+              problems.addAll(
+                  ClusterProbe.awaitHealthy(client, cluster.addresses(), REQUEST_TIMEOUT));
+              if (problems.isEmpty()) {
+                problems.addAll(compareReplicas());
+              }
+              before
+                  .entrySet()
+                  .removeIf(end -> checker.highWatermark(end.getKey()) > end.getValue());
+              before.keySet().forEach(partition -> problems.add(partition + ": no new records"));
+              return problems.isEmpty() || hasFailed();
+            });
+    if (!recovered) {
+      throw new CommandException("not healthy %s after the last fault: %s", elapsed, problems);
+    }
+    history.completed("recover", "", elapsed.startNanos(), null);
+    repairPending = false;
+  }
+
+  /** Has every replica read its whole log, which also uncovers latent corruption. */
+  private List<String> compareReplicas() throws InterruptedException {
+    var problems = new ArrayList<String>();
+    try {
+      for (String topic : List.of(RecordWorkload.TOPIC, RetentionWorkload.TOPIC)) {
+        var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
+        for (var partition :
+            Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
+          ReplicaVerifier.Verdict verdict = verifier.verify(partition);
+          String problem = topic + "-" + partition.partition() + ": " + verdict.problem();
+          if (verdict.hasDiverged()) {
+            checker.report(Violation.DIVERGED, problem);
+          } else if (!verdict.isEqual()) {
+            problems.add(problem);
+          }
+        }
+      }
+    } catch (MillraceException e) {
+      problems.add(e.getMessage());
+    }
+    return problems;
+  }
+
+  private void close() {
+    stopped.countDown();
+    workloads.forEach(TortureWorkload::close);
+    clients.forEach(each -> each.close(Duration.ZERO));
+  }
+}

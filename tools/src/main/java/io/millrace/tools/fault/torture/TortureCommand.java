@@ -1,0 +1,147 @@
+package io.millrace.tools.fault.torture;
+
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Formats;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.local.LocalCluster;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Objects;
+import java.util.Random;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** {@code millrace torture}. */
+@Command(
+    name = "torture",
+    description = {
+      "Run random faults against a new cluster and check its guarantees.",
+      "Keeps the brokers' files and the history in a new directory under --home. Exits with 1 if a guarantee was violated."
+    })
+public final class TortureCommand implements Callable<Integer> {
+
+  @Option(names = "--seed", paramLabel = "N", description = "Selects the schedule. Default: random")
+  private long seed = new Random().nextInt(1_000_000);
+
+  @Option(
+      names = "--duration",
+      paramLabel = "TIME",
+      defaultValue = "2m",
+      description = "Start no more faults after this time. Default: ${DEFAULT-VALUE}")
+  private Duration duration;
+
+  @Option(names = "--brokers", paramLabel = "N", description = "3 or 5. Default: ${DEFAULT-VALUE}")
+  private int brokers = 3;
+
+  @Option(
+      names = "--report",
+      paramLabel = "FILE",
+      description = "HTML report. Default: report.html in the run's directory")
+  private Path reportFile;
+
+  @Option(
+      names = "--faults",
+      paramLabel = "FAULT",
+      split = ",",
+      description = "Any of ${COMPLETION-CANDIDATES}. Default: all")
+  private Set<Fault> faults = EnumSet.allOf(Fault.class);
+
+  @Option(
+      names = "--rate",
+      paramLabel = "N",
+      description = "Records per second. Default: ${DEFAULT-VALUE}")
+  private int rate = 200;
+
+  @Option(
+      names = "--base-port",
+      paramLabel = "PORT",
+      description = "First of the brokers' ports. Default: ${DEFAULT-VALUE}")
+  private int basePort = 19_901;
+
+  private final CommandContext context;
+  private volatile boolean signalled;
+
+  TortureCommand(CommandContext context) {
+    this.context = context;
+  }
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    validate();
+    Path parent = Files.createDirectories(context.home().directory());
+    Path directory = Files.createTempDirectory(parent, "torture-" + seed + "-");
+    Path html = Objects.requireNonNullElse(reportFile, directory.resolve("report.html"));
+    Files.writeString(html, ""); // Fails now rather than after the run.
+    context.progress().step("seed %d, %d brokers, files in %s", seed, brokers, directory);
+
+    Report report = run(new ClusterHome(directory));
+    report.writeHistory(directory.resolve("history.tsv"));
+    report.writeHtml(html, "seed " + seed + ", " + brokers + " brokers, faults " + faults);
+
+    Output.Rows violations = Output.Rows.of("violation");
+    report.violations().forEach(violations::add);
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("seed", String.valueOf(seed));
+    fields.put("verdict", report.verdict());
+    fields.put("report", html.toString());
+    fields.put("violations", violations);
+    context.output().fields(fields);
+    return report.violations().isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
+  }
+
+  private void validate() {
+    if (brokers != 3 && brokers != 5) {
+      throw new UsageException("--brokers must be 3 or 5, but is " + brokers);
+    }
+    Quantities.requireAtLeast("--rate", rate, 10);
+    Quantities.requireAtLeast("--duration", duration, Duration.ofSeconds(1));
+    if (faults.removeAll(ProcessCluster.UNSUPPORTED)) {
+      context
+          .progress()
+          .step(
+              "skipping %s, which need the simulated disk of: mvn verify -Pfaults",
+              ProcessCluster.UNSUPPORTED);
+    }
+    if (faults.isEmpty()) {
+      throw new UsageException("--faults names no fault that works on broker processes");
+    }
+  }
+
+  private Report run(ClusterHome home) throws IOException, InterruptedException {
+    Progress progress = context.progress();
+    var settings = new LocalCluster.Settings(brokers, basePort, null, "256m", true);
+    context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
+    try (var cluster =
+        new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress)) {
+      // The brokers restart too often to benefit from the optimizing compiler.
+      cluster.local().up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
+      var elapsed = Stopwatch.start();
+      Stream<Step> schedule =
+          Step.random(seed, faults)
+              .takeWhile(step -> !signalled && !elapsed.hasElapsed(duration))
+              .peek(
+                  step ->
+                      progress.step(
+                          "%4.0f s  %s for %s, then %s",
+                          elapsed.seconds(),
+                          Formats.of(step.fault()),
+                          Formats.millis(step.millis()),
+                          Formats.of(step.then())));
+      return Torture.run(cluster, schedule.iterator(), seed, rate);
+    }
+  }
+}

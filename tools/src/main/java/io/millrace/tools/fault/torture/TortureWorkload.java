@@ -1,0 +1,70 @@
+package io.millrace.tools.fault.torture;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.Random;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
+
+/**
+ * Client activity that runs throughout a torture test. The constructor runs on a healthy cluster.
+ * The methods are never called concurrently, and an exception from them fails the run.
+ */
+interface TortureWorkload {
+
+  /**
+   * The environment of a workload.
+   *
+   * @param client used only by this workload, and closed after the run
+   * @param rate records per second for the main topic
+   */
+  record Context(
+      MillraceClient client,
+      History history,
+      Checker checker,
+      Random random,
+      int brokers,
+      double rate) {
+
+    TopicDescription createTopic(TopicSpec spec) throws InterruptedException {
+      return Topics.ensure(client.admin(), spec.name(), count -> spec, Torture.RECOVERY_TIMEOUT);
+    }
+
+    /** Repeats an idempotent operation that must eventually succeed on a healthy cluster. */
+    <T> T retry(String name, Object arguments, Supplier<Future<T>> operation)
+        throws InterruptedException {
+      var result = new AtomicReference<History.Result<T>>();
+      Waits.until(
+          Torture.RECOVERY_TIMEOUT,
+          200,
+          () -> {
+            result.set(history.call(name, arguments, operation));
+            return result.get().isOk();
+          });
+      if (!result.get().isOk()) {
+        throw new CommandException("%s %s keeps failing", name, arguments);
+      }
+      return result.get().value();
+    }
+  }
+
+  /** Creates a workload and its topics. */
+  interface Factory {
+    TortureWorkload create(Context context) throws InterruptedException;
+  }
+
+  /** Performs a few operations, and returns the time to wait before the next call. */
+  Duration step() throws InterruptedException;
+
+  /** Runs the final checks, after the cluster has recovered. */
+  default void finish() throws InterruptedException {}
+
+  /** Stops background work, even if the run has failed. */
+  default void close() {}
+}
