@@ -76,7 +76,8 @@ class BitFlipIT extends DiskFaultCluster {
     Path last = segments.get(segments.size() - 1);
     Path raft = cluster.dataDirectory(broker).resolve("raft");
     switch (place) {
-      case CLOSED_SEGMENT -> flip(broker, segments.get(random.nextInt(segments.size() - 1)), -1);
+      case CLOSED_SEGMENT ->
+          flipBeforeFooter(broker, segments.get(random.nextInt(segments.size() - 1)));
       case SEGMENT_HEADER -> flip(broker, segments.get(segments.size() / 2), 30);
       case WHOLE_SEGMENT -> disks.get(broker).lose(segments.get(segments.size() / 2));
       case LAST_SEGMENT -> flip(broker, last, disks.get(broker).content(last).length / 2);
@@ -92,6 +93,16 @@ class BitFlipIT extends DiskFaultCluster {
       case PEERS -> flip(broker, raft.resolve("peers"), -1);
       case LAST_RUN -> flip(broker, cluster.dataDirectory(broker).resolve("last-run"), -1);
     }
+  }
+
+  /** Avoids the footer, which startup recovery rebuilds locally without a replica repair. */
+  private void flipBeforeFooter(int broker, Path segment) {
+    ByteBuffer content = ByteBuffer.wrap(disks.get(broker).content(segment));
+    int footer = 0;
+    while (footer + BatchHeader.sizeInBytes(content, footer) < content.limit()) {
+      footer += (int) BatchHeader.sizeInBytes(content, footer);
+    }
+    flip(broker, segment, random.nextInt(footer));
   }
 
   private int lastSegmentBytes(int broker) {
