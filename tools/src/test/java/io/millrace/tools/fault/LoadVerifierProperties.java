@@ -291,7 +291,7 @@ class LoadVerifierProperties {
   }
 
   @Property(tries = TRIES)
-  void findsARecordNobodySent(@ForAll Random random) {
+  void findsAForeignRecord(@ForAll Random random) {
     var model = someModel(random);
     int key = random.nextInt(model.keys);
     model.logs.get(key % PARTITIONS).add(new Sent(key, 1_000_000, Fate.ACKED));
