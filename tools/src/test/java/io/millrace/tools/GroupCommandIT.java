@@ -112,8 +112,7 @@ class GroupCommandIT {
 
     cluster.succeed("group", "delete", "billing");
     assertThat(cluster.fail("group", "describe", "billing")).contains("UNKNOWN_GROUP");
-    assertThat(cluster.succeed("group", "list", "--output", "json").out())
-        .doesNotContain("billing", "\"new\"");
+    assertThat(cluster.succeed("group", "list", "--output", "json").out().strip()).isEqualTo("[]");
     assertThat(cluster.fail("group", "delete", "nobody")).contains("UNKNOWN_GROUP", "nobody");
   }
 
