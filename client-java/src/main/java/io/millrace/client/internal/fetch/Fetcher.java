@@ -53,6 +53,7 @@ public final class Fetcher {
   private final FetchSender sender;
   private final FetchCollector collector;
   private volatile boolean workersBusy;
+  private volatile boolean lingering;
   private long maxUnacknowledged;
 
   /** Creates a fetcher for a group member, or for a reader if both names are empty. */
@@ -135,7 +136,6 @@ public final class Fetcher {
 
   private void awaitUntil(BooleanSupplier condition, long timeoutNanos)
       throws InterruptedException {
-    sender.send();
     state.lock.lockInterruptibly();
     try {
       long remaining = timeoutNanos;
@@ -171,9 +171,10 @@ public final class Fetcher {
 
   /** While all workers are busy, releases are batched instead of causing one request each. */
   public void setWorkersBusy(boolean busy) {
-    boolean becameIdle = workersBusy && !busy;
+
     workersBusy = busy;
-    if (becameIdle) {
+    if (!busy && lingering) {
+      lingering = false;
       sender.scheduleSend(0);
     }
   }
@@ -232,8 +233,11 @@ public final class Fetcher {
             long own = Math.min(records, cursor.unacknowledged);
             cursor.unacknowledged -= own;
             state.orphaned -= Math.min(records - own, state.orphaned);
-            boolean wellSupplied = state.unacknowledged() > state.prefetch.records() * 3L / 4;
-            sender.scheduleSend(workersBusy && wellSupplied ? LINGER_NANOS : 0);
+            // If records are buffered, the take that delivers them sends the next fetch.
+            if (cursor.batches.isEmpty()) {
+              lingering = workersBusy && state.unacknowledged() > state.prefetch.records() * 3L / 4;
+              sender.scheduleSend(lingering ? LINGER_NANOS : 0);
+            }
           });
     }
 
@@ -292,6 +296,7 @@ public final class Fetcher {
     /** Waits for a pending offset lookup and returns whether the position is known. */
     boolean awaitPosition(long timeoutNanos) throws InterruptedException {
       if (!state.withLock(cursor::hasPosition)) {
+        sender.send();
         awaitUntil(() -> cursor.hasPosition() || cursor.failure != null, timeoutNanos);
       }
       return state.withLock(cursor::hasPosition);
