@@ -199,6 +199,7 @@ final class PeerConnection {
       long timeoutNanos,
       PeerNetwork.ResponseHandler handler) {
     int correlation = correlations.incrementAndGet();
+    ByteBuf frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
     InFlight request = new InFlight(handler);
     inFlight.put(correlation, request);
     request.timeout =
@@ -212,10 +213,9 @@ final class PeerConnection {
                 timeoutNanos,
                 TimeUnit.NANOSECONDS);
     if (shared.faults().dropsTo(brokerId)) {
-      ReferenceCountUtil.release(payload);
+      frame.release();
       return;
     }
-    ByteBuf frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
     // A failed write closes the channel, which fails all in-flight requests.
     target.writeAndFlush(frame, target.voidPromise());
     // The channel may have closed before the request was registered.
