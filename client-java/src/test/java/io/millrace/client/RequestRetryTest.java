@@ -4,6 +4,7 @@ import static io.millrace.client.Records.failure;
 import static io.millrace.client.Records.get;
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
@@ -103,6 +104,30 @@ class RequestRetryTest {
   void rejectionAfterLostResponseHasUnknownOutcome() {
     inject(ApiKind.DELETE_RECORDS, new Fault.Drop(false), Fault.reject(ErrorCode.REJECTED));
     assertThat(failure(admin.deleteRecords(T0, 5)).outcome()).isEqualTo(Outcome.UNKNOWN);
+  }
+
+  @Test
+  void closeFailsACallThatIsWaitingToRetry() {
+    inject(ApiKind.LIST_OFFSETS, Fault.reject(ErrorCode.NOT_READY));
+    var offsets = admin.listOffsets(List.of(T0), OffsetSpec.latest());
+    await().until(() -> cluster.seen(ApiKind.LIST_OFFSETS).size() > 1);
+
+    client.close(Duration.ZERO);
+
+    assertThat(failure(offsets).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
+    assertThat(failure(offsets).outcome()).isEqualTo(Outcome.NOT_DONE);
+    assertThat(failure(admin.listTopics()).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
+  }
+
+  @Test
+  void writeInFlightAtCloseHasUnknownOutcome() {
+    inject(ApiKind.DELETE_RECORDS, new Fault.Silence(false));
+    var deleted = admin.deleteRecords(T0, 0);
+    await().until(() -> !cluster.seen(ApiKind.DELETE_RECORDS).isEmpty());
+
+    client.close(Duration.ZERO);
+
+    assertThat(failure(deleted).outcome()).isEqualTo(Outcome.UNKNOWN);
   }
 
   @Test

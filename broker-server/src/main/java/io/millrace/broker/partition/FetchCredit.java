@@ -20,7 +20,8 @@ import java.util.List;
  * </pre>
  *
  * <p>A client that obeys {@code deliverUpTo} needs no accounting of its own. The Java client shares
- * one limit among several brokers, so it enforces that limit itself, in {@code FairCredit}.
+ * one limit among several brokers, so it ignores {@code deliverUpTo} and enforces the limit itself,
+ * in {@code FairCredit}.
  */
 final class FetchCredit {
 
