@@ -41,7 +41,9 @@ public final class ClusterMetadata implements MetadataService {
   /** Time to wait for a command with an unknown outcome to be applied. It covers an election. */
   private static final long UNKNOWN_OUTCOME_WAIT_MILLIS = 5000;
 
-  private final MetadataGroup group;
+  private static final String NOT_APPLIED = "this broker has not applied the change yet";
+
+private final MetadataGroup group;
   private final LeaderDirectory leaders;
   private final Scheduler scheduler;
   private final Supplier<UUID> topicIds;
@@ -145,7 +147,7 @@ public final class ClusterMetadata implements MetadataService {
       return response.build();
     }
     if (state.index() < result.getIndex()) {
-      response.setContext(inProgress(name, "this broker has not applied the change yet"));
+      response.setContext(inProgress(name, "created", NOT_APPLIED));
     } else if (topic == null) {
       response.setContext(
           context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was created and then deleted"));
@@ -154,17 +156,17 @@ public final class ClusterMetadata implements MetadataService {
       long led = total - leaderless(id);
       if (led < total) {
         response.setContext(
-            inProgress(name, "only " + led + " of " + total + " partitions have a leader"));
+            inProgress(name, "created", "only " + led + " of " + total + " partitions have a leader"));
       }
       response.setTopic(describer.describe(topic));
     }
     return response.build();
   }
 
-  private ResponseContext inProgress(String name, String reason) {
+  private ResponseContext inProgress(String name, String action, String reason) {
     return context(
         ErrorCode.IN_PROGRESS,
-        "topic %s was created, but %s; see `topic describe %s`".formatted(name, reason, name));
+        "topic %s was %s, but %s; see `topic describe %s`".formatted(name, action, reason, name));
   }
 
   @Override
@@ -178,8 +180,7 @@ public final class ClusterMetadata implements MetadataService {
   private AlterTopicResponse alterResponse(String name, MetadataResult result) {
     var response = AlterTopicResponse.newBuilder().setContext(context(result));
     if (MetadataResults.isDone(result)) {
-      TopicEntry topic = state().topic(name);
-      if (topic == null) {
+      MetadataState state = state(); TopicEntry topic = state.topic(name); if (state.index() < result.getIndex()) { response.setContext(inProgress(name, "changed", NOT_APPLIED)); } else if (topic == null) {
         response.setContext(
             context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was changed and then deleted"));
       } else {
@@ -242,8 +243,8 @@ public final class ClusterMetadata implements MetadataService {
     return scheduler.nowMillis() + Deadlines.millisFor(context);
   }
 
-  private ResponseContext context(MetadataResult result) {
-    return context(MetadataResults.code(result), result.getErrorText());
+  /** Includes the command's index even if this broker lags, so that the client reads its write. */
+private ResponseContext context(MetadataResult result) { return context(MetadataResults.code(result), result.getErrorText()).toBuilder().setMetadataIndex(Math.max(state().index(), result.getIndex())).build();
   }
 
   private ResponseContext context(ErrorCode code, String text) {

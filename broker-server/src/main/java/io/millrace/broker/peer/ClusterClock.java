@@ -66,7 +66,7 @@ public final class ClusterClock {
   }
 
   /** Records a peer's current time, which is extrapolated until its next report. */
-  synchronized void updatePeer(int brokerId, long millis) {
+  public synchronized void updatePeer(int brokerId, long millis) {
     peerOffsets.put(brokerId, millis - uptime.getAsLong());
     others = peerOffsets.values().stream().mapToLong(Long::longValue).sorted().toArray();
     long skew = skewMillis();

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import java.time.Duration;
 import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -520,7 +521,13 @@ class SequencerTest {
     assertThat(fixture.state.logTime()).isEqualTo(TestClock.START + 1000);
   }
 
-  @Test
+  @Test void leaderWhoseClockIsWeeksBehindAcceptsCurrentTimestamps() {
+fixture.clock.step(-Duration.ofDays(30).toMillis());
+fixture.clock.cluster.updatePeer(2, TestClock.START); fixture.clock.cluster.updatePeer(3, TestClock.START);
+fixture.raft.lead(1); var sent = send(batch(PRODUCER, 0, 1)); fixture.raft.commitAll();
+assertThat(code(sent)).isEqualTo(ErrorCode.NONE); }
+
+@Test
   void aTimeEntryThatWasLostIsProposedAgain() throws Exception {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
