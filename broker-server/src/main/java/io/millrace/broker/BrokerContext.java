@@ -18,7 +18,9 @@ final class BrokerContext {
 
   private static final int MAX_TIMER_TICK_MILLIS = 200;
 
-  /** One decompression needs up to 48 MiB, so together they use less than a fifth of the heap. */
+  /**
+   * Each decompression needs up to 48 MiB. This limit keeps the total below a fifth of the heap.
+   */
   private static final long HEAP_PER_DECOMPRESSION_THREAD = 256 << 20;
 
   final BrokerConfig config;
@@ -69,7 +71,7 @@ final class BrokerContext {
     diskSpace.check();
 
     executors = new BrokerExecutors(self.id(), fatalErrorHandler);
-    // Heartbeat responses can wait for one tick, which must be much shorter than a leader's lease.
+    // Keep the tick well below the leader lease, because it can delay heartbeat responses.
     int electionTimeoutMillis = config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS);
     timer =
         executors.newTimer("timer", Math.min(MAX_TIMER_TICK_MILLIS, electionTimeoutMillis / 10));

@@ -17,10 +17,7 @@ import java.util.concurrent.TimeUnit;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 
-/**
- * An authority and the certificates that it signs, made with the JDK's keytool in a directory of
- * the test.
- */
+/** A test CA and its certificates, generated with the JDK's keytool. */
 public final class TestCertificates {
 
   private static final String PASSWORD = "changeit";
@@ -35,17 +32,17 @@ public final class TestCertificates {
     keytool("-genkeypair", "-alias", AUTHORITY, "-dname", "CN=test authority", "-ext", "bc:c");
   }
 
-  /** A certificate whose only DNS name is this one; its common name is another. */
+  /** Issues a certificate with this DNS name and a different common name. */
   public PeerTlsFiles withDnsName(String name) throws Exception {
-    return make(name, "CN=elsewhere", "-ext", "san=dns:" + name + ",ip:127.0.0.1");
+    return issue(name, "CN=elsewhere", "-ext", "san=dns:" + name + ",ip:127.0.0.1");
   }
 
   /** A certificate without alternative names. */
   public PeerTlsFiles withCommonName(String name) throws Exception {
-    return make(name, "O=Millrace,CN=" + name);
+    return issue(name, "O=Millrace,CN=" + name);
   }
 
-  private PeerTlsFiles make(String alias, String subject, String... more) throws Exception {
+  private PeerTlsFiles issue(String alias, String subject, String... more) throws Exception {
     List<String> arguments =
         new ArrayList<>(
             List.of("-genkeypair", "-alias", alias, "-signer", AUTHORITY, "-dname", subject));
@@ -64,7 +61,7 @@ public final class TestCertificates {
         write("trust.pem", "CERTIFICATE", List.of(keys.getCertificate(AUTHORITY).getEncoded())));
   }
 
-  /** What a client needs to show one of the certificates. */
+  /** Returns key managers that present one of the certificates. */
   public KeyManager[] keyManagers(String alias) throws Exception {
     KeyStore all = open();
     KeyStore one = KeyStore.getInstance("PKCS12");

@@ -1,6 +1,6 @@
 package io.millrace.client;
 
-/** Ends a client as the death of its process would: nothing is flushed, nobody is told. */
+/** Simulates a client crash, without flushing records or leaving consumer groups. */
 public final class ClientDeath {
 
   private ClientDeath() {}

@@ -328,8 +328,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
               see(record);
             });
     await().until(() -> consumer.health().contains("the circuit breaker is open"));
-    int made = calls.get();
-    assertThat(made).isLessThan(20);
+    int created = calls.get();
+    assertThat(created).isLessThan(20);
     down.set(false);
     await().until(() -> seen.size() == 40);
     assertThat(consumer.stats().dropped()).isZero();

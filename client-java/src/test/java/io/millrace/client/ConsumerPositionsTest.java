@@ -100,7 +100,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
     produce("one", 0, 10, 10);
     produce("one", 0, 20, 5);
     cluster.deleteBelow("one", 0, 20);
-    List<Long> told = Collections.synchronizedList(new ArrayList<>());
+    List<Long> reported = Collections.synchronizedList(new ArrayList<>());
     Subscription next =
         client.subscribe(
             config("one")
@@ -108,13 +108,13 @@ class ConsumerPositionsTest extends ConsumerFixture {
                     new RebalanceListener() {
                       @Override
                       public void onRecordsLost(TopicPartition partition, long records) {
-                        told.add(records);
+                        reported.add(records);
                       }
                     })
                 .build(),
             this::see);
     await().until(() -> committed("one", 0) == 25);
-    assertThat(told).containsExactly(10L);
+    assertThat(reported).containsExactly(10L);
     assertThat(next.stats().recordsLost()).isEqualTo(10);
     assertThat(seen.subList(10, seen.size())).isEqualTo(numbers(20, 5));
   }

@@ -11,8 +11,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * The brokers that {@code cluster up} starts run on the class path of this command, so what JRaft's
- * stock transport brings must be kept away here too.
+ * Local brokers use the CLI's class path, so it must not contain JRaft's stock transport either.
  */
 class ClassPathTest {
 

@@ -223,7 +223,7 @@ class CommandsIT {
         cluster
             .json("topic", "delete-records", "kept", "--all", "--output", "json")
             .getAsJsonArray()) {
-      end += row.getAsJsonObject().get("logStart").getAsLong();
+      end += row.getAsJsonObject().get("logStartOffset").getAsLong();
     }
     assertThat(end).isEqualTo(100);
     assertThat(consumeCount("kept")).isZero();

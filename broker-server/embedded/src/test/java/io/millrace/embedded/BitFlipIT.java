@@ -441,7 +441,7 @@ class BitFlipIT extends DiskFaultCluster {
       long expected = first;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (expected <= last) {
-        assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           assertThat(record.offset()).isEqualTo(expected);
           assertThat(new String(record.value(), StandardCharsets.UTF_8))

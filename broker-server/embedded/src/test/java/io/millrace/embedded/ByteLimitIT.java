@@ -110,7 +110,7 @@ class ByteLimitIT {
       long next = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next < end) {
-        assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (var record : reader.poll(Duration.ofMillis(500))) {
           next = record.offset() + 1;
         }

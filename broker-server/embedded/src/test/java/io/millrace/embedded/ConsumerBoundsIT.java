@@ -158,12 +158,12 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     await().atMost(LONG).until(() -> consumer.assignment().size() == 3);
     List<String> sent = new ArrayList<>();
     try (Producer<byte[], byte[]> producer = client.producer()) {
-      for (int made = 0; made < 3; made++) {
-        String name = topic + "-new" + made;
+      for (int created = 0; created < 3; created++) {
+        String name = topic + "-new" + created;
         client.admin().createTopic(TopicSpec.of(name, 3, 3)).get(30, TimeUnit.SECONDS);
         for (int i = 0; i < 90; i++) {
           // Produce before the group can claim the new topic, and to the older topics too.
-          String value = "w" + made + "-" + i;
+          String value = "w" + created + "-" + i;
           String target = i % 2 == 0 ? name : topic;
           producer.send(
               ProducerRecord.of(target, ("k" + i).getBytes(UTF_8), value.getBytes(UTF_8)));

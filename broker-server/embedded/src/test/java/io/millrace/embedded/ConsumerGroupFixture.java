@@ -66,9 +66,9 @@ abstract class ConsumerGroupFixture {
   }
 
   MillraceClient newClient() {
-    MillraceClient made = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
-    clients.add(made);
-    return made;
+    MillraceClient created = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+    clients.add(created);
+    return created;
   }
 
   void createTopic(int partitions) throws Exception {

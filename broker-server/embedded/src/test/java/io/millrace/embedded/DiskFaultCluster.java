@@ -227,7 +227,7 @@ abstract class DiskFaultCluster {
       long next = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (next <= acknowledged.lastKey()) {
-        assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           assertThat(record.offset()).isEqualTo(next++);
           String expected = acknowledged.get(record.offset());

@@ -36,11 +36,11 @@ class DocumentationIT {
     while (at != null && !Files.isDirectory(at.resolve("docs/examples"))) {
       at = at.getParent();
     }
-    assertThat(at).as("a directory above this one with docs/examples").isNotNull();
+    assertThat(at).as("a parent directory that contains docs/examples").isNotNull();
     return at.resolve("docs");
   }
 
-  /** Files of docs/examples, and whole programs inside of pages. */
+  /** Returns the programs in docs/examples and the complete programs embedded in pages. */
   private List<Path> programs() throws IOException {
     var programs = new ArrayList<Path>();
     try (Stream<Path> files = Files.list(docs().resolve("examples"))) {

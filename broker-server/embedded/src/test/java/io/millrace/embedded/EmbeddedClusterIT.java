@@ -43,14 +43,14 @@ class EmbeddedClusterIT {
   }
 
   @Test
-  void recordsComeBackInOrderWhileTheLeaderIsKilledAndRestarted() throws Exception {
+  void preservesOrderAcrossLeaderCrashAndRestart() throws Exception {
     client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
     int records = 3000;
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     try (Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().batchBytes(4096).build())) {
       for (int i = 0; i < records; i++) {
-        receipts.add(
+        acks.add(
             producer.sendBlocking(
                 new ProducerRecord<>(
                     "orders", i % 2, bytes("k" + i % 10), bytes("v" + i), List.of(), null),
@@ -61,8 +61,8 @@ class EmbeddedClusterIT {
           cluster.start(leader);
         }
       }
-      for (CompletableFuture<RecordMetadata> receipt : receipts) {
-        receipt.get(60, TimeUnit.SECONDS);
+      for (CompletableFuture<RecordMetadata> ack : acks) {
+        ack.get(60, TimeUnit.SECONDS);
       }
     }
     List<List<String>> values = List.of(new ArrayList<>(), new ArrayList<>());
@@ -85,13 +85,13 @@ class EmbeddedClusterIT {
       assertThat(values.get(p)).isEqualTo(expected);
     }
     for (int i = 0; i < records; i++) {
-      assertThat(receipts.get(i).get().offset()).isEqualTo(i / 2);
+      assertThat(acks.get(i).get().offset()).isEqualTo(i / 2);
     }
   }
 
-  /** Whoever needs a topic now cannot wait for a broker that is being repaired. */
+  /** Topic creation must not wait for a broker that is down. */
   @Test
-  void aTopicIsMadeWhileABrokerIsDownAndHasItsReplicaLater() throws Exception {
+  void createsTopicWhileBrokerIsDown() throws Exception {
     client.admin().createTopic(TopicSpec.of("before", 1, 3)).get(30, TimeUnit.SECONDS);
     cluster.kill(3);
     client.admin().createTopic(TopicSpec.of("meanwhile", 3, 3)).get(30, TimeUnit.SECONDS);
@@ -104,7 +104,7 @@ class EmbeddedClusterIT {
     }
     cluster.start(3);
     cluster.await(
-        "broker 3 to have what was written while it was down",
+        "broker 3 to catch up",
         60_000,
         () ->
             cluster.broker(3).replicaStatus().stream()
@@ -114,7 +114,7 @@ class EmbeddedClusterIT {
   }
 
   @Test
-  void aDirectoryThatIsUsedAgainHasAllItsBrokers(@TempDir Path directory) throws Exception {
+  void reopensDirectoryWithAllBrokers(@TempDir Path directory) throws Exception {
     EmbeddedCluster.Builder options = EmbeddedCluster.builder().brokers(1).directory(directory);
     try (EmbeddedCluster first = options.start()) {
       first.join(2);
@@ -126,7 +126,7 @@ class EmbeddedClusterIT {
       again.wipe(2);
       again.start(2);
       again.await(
-          "broker 2 to be known again",
+          "broker 2 to register again",
           30_000,
           () -> again.broker(2).metadata().state().brokers().size() == 3);
       assertThat(again.fatalErrors()).isEmpty();

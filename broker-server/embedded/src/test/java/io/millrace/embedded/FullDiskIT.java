@@ -379,7 +379,7 @@ class FullDiskIT {
       int seen = 0;
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
       while (seen == 0 || reader.endOffsets().values().stream().anyMatch(end -> end > 0)) {
-        assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(500));
         seen += records.size();
         long end = reader.endOffsets().values().stream().mapToLong(Long::longValue).sum();

@@ -9,11 +9,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * What members of a group did and were told, checked as it happens: what was acknowledged as
- * committed never goes back, nothing below it was skipped, and no commit of an older claim is taken
- * once a newer one was.
- *
- * <p>Threads: any.
+ * Checks a consumer group's history as it is recorded. Committed offsets must never decrease or
+ * skip a record, and a fenced claim must never commit. Thread-safe.
  */
 final class GroupLedger {
 
@@ -51,7 +48,7 @@ final class GroupLedger {
   }
 
   /**
-   * @param before what was acknowledged when the claim was sent
+   * @param before the committed offset when the claim was sent
    */
   synchronized void claimed(int partition, String member, long before, ClaimResult result) {
     Part part = part(partition);
@@ -79,7 +76,7 @@ final class GroupLedger {
     }
     for (OffsetRange range : result.getProcessedList()) {
       if (part.processed.nextClearBit((int) range.getFirst()) < range.getEnd()) {
-        problems.add(partition + ": a range is called processed and is not: " + range);
+        problems.add(partition + ": a committed range was not processed: " + range);
       }
     }
   }
@@ -92,7 +89,7 @@ final class GroupLedger {
     part.acknowledged = Math.max(part.acknowledged, offset);
     if (epoch < newestBefore) {
       problems.add(
-          partition + ": commit of claim " + epoch + " was taken after claim " + newestBefore);
+          partition + ": commit of claim " + epoch + " was accepted after claim " + newestBefore);
     }
   }
 
@@ -100,7 +97,7 @@ final class GroupLedger {
     return List.copyOf(problems);
   }
 
-  /** First offset that nobody has processed. */
+  /** Returns the first unprocessed offset. */
   synchronized long reached(int partition) {
     return part(partition).processed.nextClearBit(0);
   }

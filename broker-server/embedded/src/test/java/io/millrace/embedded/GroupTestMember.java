@@ -32,8 +32,8 @@ import java.util.UUID;
 import java.util.stream.Collectors;
 
 /**
- * A member of a group on its own thread, at the level of the protocol: one heartbeat, then a little
- * work on each partition that it holds, and so on. It processes a record by writing it to the
+ * A consumer group member that uses the wire protocol directly. Its thread alternates between
+ * sending a heartbeat and processing its partitions. It processes a record by writing it to the
  * ledger.
  */
 final class GroupTestMember implements AutoCloseable {
@@ -63,7 +63,7 @@ final class GroupTestMember implements AutoCloseable {
   private final String id = UUID.randomUUID().toString();
   private final Map<Integer, Held> held = new TreeMap<>();
   private final Map<Integer, Long> wanted = new TreeMap<>();
-  private final Map<Integer, Long> refused = new TreeMap<>();
+  private final Map<Integer, Long> rejectedClaims = new TreeMap<>();
   private final Thread thread;
   private volatile boolean leaving;
   private volatile boolean killed;
@@ -89,17 +89,17 @@ final class GroupTestMember implements AutoCloseable {
     return this;
   }
 
-  /** Partitions that it may work on now. */
+  /** The partitions that this member currently owns. */
   Set<Integer> holds() {
     return holds;
   }
 
-  /** Requests that were refused because a newer claim was there. */
+  /** The number of requests that a newer claim fenced. */
   int fenced() {
     return fenced;
   }
 
-  /** Times that the coordinator did not know it any more. */
+  /** The number of UNKNOWN_MEMBER responses. */
   int removals() {
     return removals;
   }
@@ -139,52 +139,52 @@ final class GroupTestMember implements AutoCloseable {
             .setMaxWaitMillis(held.isEmpty() ? 50 : 1)
             .setRevision(revision);
     held.forEach(
-        (partition, mine) ->
+        (partition, owned) ->
             request.addHeld(
                 HeldPartition.newBuilder()
                     .setTopicId(wire.topicId(topic))
                     .setPartition(partition)
-                    .setClaimEpoch(mine.epoch)));
-    refused.forEach(
+                    .setClaimEpoch(owned.epoch)));
+    rejectedClaims.forEach(
         (partition, fence) ->
             request.addRejected(
                 RejectedClaim.newBuilder()
                     .setTopicId(wire.topicId(topic))
                     .setPartition(partition)
                     .setFenceEpoch(fence)));
-    RawClient.Response answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
-    ErrorCode error = answer == null ? ErrorCode.NOT_LEADER : GroupWire.code(answer.error());
+    RawClient.Response response = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
+    ErrorCode error = response == null ? ErrorCode.NOT_LEADER : GroupWire.code(response.error());
     switch (error) {
-      case NONE -> takeOver(answer.header(GroupHeartbeatResponse.parser()));
+      case NONE -> applyAssignment(response.header(GroupHeartbeatResponse.parser()));
       case UNKNOWN_MEMBER -> {
         removals++;
         held.clear();
         wanted.clear();
-        refused.clear();
+        rejectedClaims.clear();
         joined = false;
         revision = 0;
       }
       case NOT_LEADER, NOT_READY -> coordinator = coordinator % cluster.ids().size() + 1;
-      default -> throw new AssertionError("heartbeat: " + error + " " + answer.error().getText());
+      default -> throw new AssertionError("heartbeat: " + error + " " + response.error().getText());
     }
   }
 
-  private void takeOver(GroupHeartbeatResponse answer) {
+  private void applyAssignment(GroupHeartbeatResponse response) {
     joined = true;
-    if (answer.getRevision() != revision) {
-      refused.clear();
+    if (response.getRevision() != revision) {
+      rejectedClaims.clear();
     }
-    revision = answer.getRevision();
+    revision = response.getRevision();
     wanted.clear();
-    for (AssignedPartition each : answer.getAssignedList()) {
+    for (AssignedPartition each : response.getAssignedList()) {
       if (!leaving) {
         wanted.put(each.getPartition(), each.getClaimEpoch());
       }
     }
     held.forEach(
-        (partition, mine) -> {
+        (partition, owned) -> {
           Long epoch = wanted.get(partition);
-          mine.releasing |= epoch == null || epoch != mine.epoch;
+          owned.releasing |= epoch == null || epoch != owned.epoch;
         });
     wanted.forEach((partition, epoch) -> held.putIfAbsent(partition, new Held(epoch)));
   }
@@ -192,28 +192,28 @@ final class GroupTestMember implements AutoCloseable {
   // --------------------------------------------------------------------------------------- work
 
   private void work(int partition) {
-    Held mine = held.get(partition);
-    if (mine.releasing || leaving) {
-      if (!mine.claimed || commit(partition, mine, true)) {
+    Held owned = held.get(partition);
+    if (owned.releasing || leaving) {
+      if (!owned.claimed || commit(partition, owned, true)) {
         released(partition);
       }
-    } else if (!mine.claimed) {
-      claim(partition, mine);
-    } else if (fetch(partition, mine) && mine.position > mine.committed) {
-      commit(partition, mine, false);
+    } else if (!owned.claimed) {
+      claim(partition, owned);
+    } else if (fetch(partition, owned) && owned.position > owned.committed) {
+      commit(partition, owned, false);
     }
   }
 
   private void released(int partition) {
     held.remove(partition);
-    Long again = wanted.get(partition);
-    if (again != null && !leaving) {
-      held.put(partition, new Held(again));
+    Long isRetriable = wanted.get(partition);
+    if (isRetriable != null && !leaving) {
+      held.put(partition, new Held(isRetriable));
     }
   }
 
-  private void claim(int partition, Held mine) {
-    if (refused.containsKey(partition)) {
+  private void claim(int partition, Held owned) {
+    if (rejectedClaims.containsKey(partition)) {
       return;
     }
     long before = ledger.acknowledged(partition);
@@ -224,25 +224,25 @@ final class GroupTestMember implements AutoCloseable {
             id,
             ClaimPartition.newBuilder()
                 .setPartition(partition)
-                .setEpoch(mine.epoch)
+                .setEpoch(owned.epoch)
                 .setStart(StartPolicy.START_EARLIEST));
-    if (result == null || again(GroupWire.code(result.getError()))) {
+    if (result == null || isRetriable(GroupWire.code(result.getError()))) {
       return;
     }
     if (GroupWire.code(result.getError()) == ErrorCode.CLAIM_FENCED) {
       fenced++;
-      refused.put(partition, result.getFenceEpoch());
+      rejectedClaims.put(partition, result.getFenceEpoch());
       return;
     }
     ledger.claimed(partition, id, before, result);
-    mine.claimed = true;
-    mine.position = result.getOffset();
-    mine.committed = result.getOffset();
-    mine.skip = result.getProcessedList();
+    owned.claimed = true;
+    owned.position = result.getOffset();
+    owned.committed = result.getOffset();
+    owned.skip = result.getProcessedList();
   }
 
-  /** True for what another attempt or another leader may mend. */
-  private static boolean again(ErrorCode code) {
+  /** Returns whether the error is retriable. */
+  private static boolean isRetriable(ErrorCode code) {
     if (code == ErrorCode.NONE || code == ErrorCode.CLAIM_FENCED) {
       return false;
     }
@@ -252,8 +252,8 @@ final class GroupTestMember implements AutoCloseable {
     throw new AssertionError("unexpected " + code);
   }
 
-  /** True when it is still the owner. */
-  private boolean fetch(int partition, Held mine) {
+  /** Returns whether this member still owns the partition. */
+  private boolean fetch(int partition, Held owned) {
     int leader = cluster.leaderOf(topic, partition);
     FetchRequest request =
         FetchRequest.newBuilder()
@@ -267,25 +267,25 @@ final class GroupTestMember implements AutoCloseable {
                 FetchPartition.newBuilder()
                     .setTopicId(wire.topicId(topic))
                     .setPartition(partition)
-                    .setPosition(mine.position)
-                    .setProcessed(mine.position)
-                    .setLastFetchedTerm(mine.lastTerm)
-                    .setClaimEpoch(mine.epoch))
+                    .setPosition(owned.position)
+                    .setProcessed(owned.position)
+                    .setLastFetchedTerm(owned.lastTerm)
+                    .setClaimEpoch(owned.epoch))
             .build();
-    RawClient.Response answer = wire.call(leader, ApiKind.FETCH, request);
+    RawClient.Response response = wire.call(leader, ApiKind.FETCH, request);
     try {
-      if (answer == null || answer.error().getCode() != 0) {
+      if (response == null || response.error().getCode() != 0) {
         return true;
       }
-      FetchResult result = answer.header(FetchResponse.parser()).getResults(0);
+      FetchResult result = response.header(FetchResponse.parser()).getResults(0);
       ErrorCode code = GroupWire.code(result.getError());
       if (code == ErrorCode.CLAIM_FENCED) {
         fenced++;
         released(partition);
         return false;
       }
-      if (!again(code)) {
-        process(partition, mine, ByteBuffer.wrap(answer.payload()), result.getDeliverUpTo());
+      if (!isRetriable(code)) {
+        process(partition, owned, ByteBuffer.wrap(response.payload()), result.getDeliverUpTo());
       }
       return true;
     } catch (IOException e) {
@@ -293,18 +293,18 @@ final class GroupTestMember implements AutoCloseable {
     }
   }
 
-  private void process(int partition, Held mine, ByteBuffer batches, long deliverUpTo) {
+  private void process(int partition, Held owned, ByteBuffer batches, long deliverUpTo) {
     for (int at = 0; at < batches.limit(); at += (int) BatchHeader.sizeInBytes(batches, at)) {
-      mine.lastTerm = BatchHeader.partitionLeaderEpoch(batches, at);
+      owned.lastTerm = BatchHeader.partitionLeaderEpoch(batches, at);
       long end = Math.min(BatchHeader.nextOffset(batches, at), deliverUpTo);
-      for (; mine.position < end; mine.position++) {
-        ledger.processed(partition, mine.position);
+      for (; owned.position < end; owned.position++) {
+        ledger.processed(partition, owned.position);
       }
     }
   }
 
-  /** True when that is over: taken, or never to be. */
-  private boolean commit(int partition, Held mine, boolean release) {
+  /** Returns true if the request succeeded or failed permanently. */
+  private boolean commit(int partition, Held owned, boolean release) {
     long newest = ledger.newestClaim(partition);
     CommitResult result =
         wire.commit(
@@ -313,10 +313,10 @@ final class GroupTestMember implements AutoCloseable {
             id,
             CommitPartition.newBuilder()
                 .setPartition(partition)
-                .setClaimEpoch(mine.epoch)
-                .setOffset(mine.position)
+                .setClaimEpoch(owned.epoch)
+                .setOffset(owned.position)
                 .setRelease(release));
-    if (result == null || again(GroupWire.code(result.getError()))) {
+    if (result == null || isRetriable(GroupWire.code(result.getError()))) {
       return false;
     }
     if (GroupWire.code(result.getError()) == ErrorCode.CLAIM_FENCED) {
@@ -326,32 +326,32 @@ final class GroupTestMember implements AutoCloseable {
       }
       return true;
     }
-    ledger.committed(partition, mine.epoch, newest, mine.position);
-    mine.committed = mine.position;
+    ledger.committed(partition, owned.epoch, newest, owned.position);
+    owned.committed = owned.position;
     return true;
   }
 
   // ----------------------------------------------------------------------------------------- end
 
-  /** Ends without a word. */
+  /** Simulates a crash: stops without committing or leaving the group. */
   void kill() throws InterruptedException {
     killed = true;
     thread.join(20_000);
   }
 
   /**
-   * As if it had been paused and not killed, and did not know yet that others work on what it held:
-   * it commits there. True when it was refused everywhere; a commit that is taken is a problem in
-   * the ledger. After {@link #kill} only.
+   * Commits with stale claims, like a member that resumes after a long pause. Returns true if all
+   * commits were rejected, and reports accepted ones to the ledger. Call this only after {@link
+   * #kill}.
    */
   boolean commitsTooLate() {
     for (Map.Entry<Integer, Held> each : new ArrayList<>(held.entrySet())) {
       int partition = each.getKey();
-      Held mine = each.getValue();
-      if (!mine.claimed) {
+      Held owned = each.getValue();
+      if (!owned.claimed) {
         held.remove(partition);
-      } else if (ledger.newestClaim(partition) > mine.epoch) {
-        commit(partition, mine, false);
+      } else if (ledger.newestClaim(partition) > owned.epoch) {
+        commit(partition, owned, false);
       }
     }
     return held.isEmpty();
@@ -362,7 +362,7 @@ final class GroupTestMember implements AutoCloseable {
     thread.join(20_000);
   }
 
-  /** What made it end by itself. */
+  /** Rethrows the failure that stopped this member, if any. */
   void check() {
     if (failure != null) {
       throw failure;

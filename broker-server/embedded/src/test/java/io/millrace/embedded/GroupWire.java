@@ -32,10 +32,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
 
-/**
- * Requests of groups over sockets, one at a time; connects again when a connection broke. Threads:
- * one.
- */
+/** Sends consumer group requests one at a time, and reconnects after a failure. Not thread-safe. */
 final class GroupWire implements AutoCloseable {
 
   private static final long PAUSE_NANOS = 20_000_000;
@@ -48,7 +45,7 @@ final class GroupWire implements AutoCloseable {
     this.cluster = cluster;
   }
 
-  /** Null when there was no answer: what became of the request is not known. */
+  /** Returns null if no response arrived, in which case the outcome is unknown. */
   RawClient.Response call(int broker, ApiKind kind, Message request, byte... payload) {
     try {
       RawClient client = clients.get(broker);
@@ -62,7 +59,7 @@ final class GroupWire implements AutoCloseable {
       return client.read();
     } catch (IOException | IllegalStateException e) {
       drop(broker);
-      // Whoever calls tries again at once.
+      // The caller retries immediately.
       LockSupport.parkNanos(PAUSE_NANOS);
       return null;
     }
@@ -83,10 +80,12 @@ final class GroupWire implements AutoCloseable {
     return ErrorCode.of(error.getCode());
   }
 
-  /** Response of the whole request; its error stands for a missing one too. */
-  private <M extends Message> M parse(RawClient.Response answer, Parser<M> parser) {
+  /** Parses a response. Returns null if it is missing or the whole request failed. */
+  private <M extends Message> M parse(RawClient.Response rawResponse, Parser<M> parser) {
     try {
-      return answer == null || answer.error().getCode() != 0 ? null : answer.header(parser);
+      return rawResponse == null || rawResponse.error().getCode() != 0
+          ? null
+          : rawResponse.header(parser);
     } catch (IOException e) {
       throw new AssertionError(e);
     }
@@ -105,7 +104,7 @@ final class GroupWire implements AutoCloseable {
     return cluster.ids().stream().filter(cluster::isRunning).findFirst().orElseThrow();
   }
 
-  /** Null when nothing is known of its outcome. */
+  /** Returns null if the outcome is unknown. */
   ClaimResult claim(String topic, String group, String member, ClaimPartition.Builder claim) {
     int leader = cluster.leaderOf(topic, claim.getPartition());
     ClaimRequest request =

@@ -439,7 +439,7 @@ class GroupsIT {
     long sent = 0;
     int came = 0;
     int killed = 0;
-    int most = 0;
+    int max = 0;
     int rejected = 0;
     List<GroupTestMember> stale = new ArrayList<>();
     long started = System.nanoTime();
@@ -450,7 +450,7 @@ class GroupsIT {
           member();
           came++;
         }
-        most = Math.max(most, members.size());
+        max = Math.max(max, members.size());
         for (int i = 0; i < 30; i++, sent++) {
           RecordMetadata stored =
               producer
@@ -498,7 +498,7 @@ class GroupsIT {
         came,
         came - members.size(),
         killed,
-        most,
+        max,
         (System.nanoTime() - started) / 1_000_000_000,
         sent,
         ledger.handled(),

@@ -81,10 +81,10 @@ class LiveLogIT {
         sender.start();
         try {
           cluster.await("some load", 30_000, () -> acked.get() > 2000);
-          for (int look = 0; look < ROUNDS; look++) {
+          for (int check = 0; check < ROUNDS; check++) {
             long before = acked.get();
-            int id = 1 + look % 3;
-            if (look % 4 == 3) {
+            int id = 1 + check % 3;
+            if (check % 4 == 3) {
               // After the restart, the broker truncates entries that the new leaders lack.
               cluster.kill(id);
               isOk(terminal, cluster.dataDirectory(id));

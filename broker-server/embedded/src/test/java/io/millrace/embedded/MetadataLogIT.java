@@ -35,7 +35,7 @@ class MetadataLogIT {
   private static final long MIB = 1L << 20;
 
   /** The retained log, the active segment, pending deletions and a margin. */
-  private static final long MOST_BYTES = (64 + 16 + 16 + 64) * MIB;
+  private static final long MAX_BYTES = (64 + 16 + 16 + 64) * MIB;
 
   /** Close to the size limit of a group's subscriptions. */
   private static final int MEMBERS = 8;
@@ -74,13 +74,13 @@ class MetadataLogIT {
   @Test
   void trimsTheLogAndResyncsLaggingBrokers() throws Exception {
     cluster.stop(3);
-    long most = 0;
-    // Changes of one moment share an entry.
+    long max = 0;
+    // Concurrent changes share an entry.
     for (int i = 0; cluster.broker(1).metadata().state().index() < ENTRIES; i++) {
       subscribe(i % MEMBERS, i);
-      most = Math.max(most, Math.max(bytesOn(1), bytesOn(2)));
+      max = Math.max(max, Math.max(bytesOn(1), bytesOn(2)));
     }
-    assertThat(most).isBetween(64 * MIB, MOST_BYTES);
+    assertThat(max).isBetween(64 * MIB, MAX_BYTES);
 
     cluster.start(3);
     awaitEqualStates(1, 2, 3);
@@ -116,8 +116,9 @@ class MetadataLogIT {
       request.addTopics(LONG_NAME + member + "-" + i);
     }
     while (true) {
-      RawClient.Response answer = wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
-      ErrorCode error = answer == null ? ErrorCode.NOT_LEADER : GroupWire.code(answer.error());
+      RawClient.Response response =
+          wire.call(coordinator, ApiKind.GROUP_HEARTBEAT, request.build());
+      ErrorCode error = response == null ? ErrorCode.NOT_LEADER : GroupWire.code(response.error());
       if (error == ErrorCode.NONE) {
         return;
       }

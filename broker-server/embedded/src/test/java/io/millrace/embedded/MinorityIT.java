@@ -27,7 +27,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** One broker of three down changes nothing; with two down nothing is acknowledged. */
+/** Three brokers tolerate one failure. With two brokers down, no write is acknowledged. */
 @Timeout(180)
 class MinorityIT {
 
@@ -70,7 +70,7 @@ class MinorityIT {
       assertThat(outcomes.values()).containsOnly(Outcome.DONE);
 
       cluster.kill(others.get(1));
-      // The leader believes in its leadership for a moment: these are proposed and cannot commit.
+      // The leader has not stepped down yet, so these are proposed but cannot commit.
       List<CompletableFuture<RecordMetadata>> first = sendAsync(producer, "proposed", 3);
       collect(first, "proposed", outcomes);
       // The leader has stepped down, so these are never proposed.
@@ -105,21 +105,21 @@ class MinorityIT {
 
   private static List<CompletableFuture<RecordMetadata>> sendAsync(
       Producer<byte[], byte[]> producer, String text, int count) {
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       byte[] value = (text + " #" + i).getBytes(StandardCharsets.UTF_8);
-      receipts.add(producer.send(ProducerRecord.of(TOPIC, null, value)));
+      acks.add(producer.send(ProducerRecord.of(TOPIC, null, value)));
     }
-    return receipts;
+    return acks;
   }
 
   private static void collect(
-      List<CompletableFuture<RecordMetadata>> receipts, String text, Map<String, Outcome> outcomes)
+      List<CompletableFuture<RecordMetadata>> acks, String text, Map<String, Outcome> outcomes)
       throws InterruptedException {
-    for (int i = 0; i < receipts.size(); i++) {
+    for (int i = 0; i < acks.size(); i++) {
       Outcome outcome;
       try {
-        receipts.get(i).get();
+        acks.get(i).get();
         outcome = Outcome.DONE;
       } catch (ExecutionException e) {
         assertThat(e.getCause()).isInstanceOf(MillraceException.class);

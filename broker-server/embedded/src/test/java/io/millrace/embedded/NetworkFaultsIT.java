@@ -40,7 +40,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Three brokers whose network is disturbed under load. How often the first test isolates and heals:
+ * Injects network faults between three brokers under load. To set the number of isolations, use
  * {@code -Dmillrace.heals=100}.
  */
 @Timeout(value = 30, unit = TimeUnit.MINUTES)
@@ -110,7 +110,7 @@ class NetworkFaultsIT {
    * NOT_LEADER afterwards.
    */
   private void minorityAcknowledgesNothing(int old) throws IOException {
-    // A negative number is not one of the load's.
+    // Negative numbers cannot collide with the background load.
     ProduceResponse early = produceAt(old, "#-1");
     assertThat(early.getResults(0).hasError()).as("ack of a minority: %s", early).isTrue();
     ErrorCode error = ErrorCode.of(early.getResults(0).getError().getCode());
@@ -161,7 +161,7 @@ class NetworkFaultsIT {
   void faultsAreSetReadAndClearedByAClient() throws Exception {
     int leader = currentLeader();
     int follower = otherThan(leader);
-    PeerFaults cut =
+    PeerFaults blockedLink =
         PeerFaults.newBuilder()
             .setBrokerId(follower)
             .setTo(io.millrace.protocol.message.FlowFaults.newBuilder().setDropped(true))
@@ -169,11 +169,11 @@ class NetworkFaultsIT {
             .build();
     assertThat(
             ClusterOperations.of(client.admin())
-                .setNetworkFaults(leader, List.of(cut))
+                .setNetworkFaults(leader, List.of(blockedLink))
                 .get(10, TimeUnit.SECONDS))
-        .containsExactly(cut);
+        .containsExactly(blockedLink);
     assertThat(ClusterOperations.of(client.admin()).networkFaults(leader).get(10, TimeUnit.SECONDS))
-        .containsExactly(cut);
+        .containsExactly(blockedLink);
     assertThat(
             ClusterOperations.of(client.admin()).networkFaults(follower).get(10, TimeUnit.SECONDS))
         .isEmpty();
@@ -182,7 +182,7 @@ class NetworkFaultsIT {
                 .brokerStatus(leader)
                 .get(10, TimeUnit.SECONDS)
                 .getNetworkFaultsList())
-        .containsExactly(cut);
+        .containsExactly(blockedLink);
     assertThat(
             ClusterOperations.of(client.admin())
                 .setNetworkFaults(leader, List.of())
@@ -191,7 +191,7 @@ class NetworkFaultsIT {
     assertThat(cluster.broker(leader).faults().active()).isEmpty();
   }
 
-  enum Cut {
+  enum BlockedLink {
     LEADER_TO_ONE,
     ONE_TO_LEADER,
     LEADER_TO_ALL,
@@ -199,16 +199,16 @@ class NetworkFaultsIT {
   }
 
   @ParameterizedTest
-  @EnumSource(Cut.class)
+  @EnumSource(BlockedLink.class)
   @Tag("faults")
-  void survivesAOneWayPartition(Cut cut) throws Exception {
+  void survivesAOneWayPartition(BlockedLink blockedLink) throws Exception {
     try (SteadyLoad load = new SteadyLoad(client, TOPIC)) {
       awaitAck(load, load.next());
       int leader = currentLeader();
       List<Integer> others = cluster.ids().stream().filter(id -> id != leader).toList();
       long termBefore = newestTerm();
       load.takeLongestGapMillis();
-      switch (cut) {
+      switch (blockedLink) {
         case LEADER_TO_ONE -> cluster.blockOneWay(leader, others.get(0));
         case ONE_TO_LEADER -> cluster.blockOneWay(others.get(0), leader);
         case LEADER_TO_ALL -> others.forEach(other -> cluster.blockOneWay(leader, other));
@@ -224,7 +224,7 @@ class NetworkFaultsIT {
           .pollInterval(Duration.ofMillis(200))
           .until(() -> newestTerm() <= termBefore + 3);
       awaitAck(load, load.next());
-      print("%s: %d ms without ack, terms %d to %d", cut, gap, termBefore, newestTerm());
+      print("%s: %d ms without ack, terms %d to %d", blockedLink, gap, termBefore, newestTerm());
 
       cluster.heal();
       awaitCaughtUp();

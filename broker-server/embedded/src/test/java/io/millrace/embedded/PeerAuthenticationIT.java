@@ -88,16 +88,16 @@ class PeerAuthenticationIT {
   }
 
   private void produce(String topic, int count) throws Exception {
-    List<CompletableFuture<RecordMetadata>> receipts = new ArrayList<>();
+    List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         byte[] value = ("v" + i).getBytes(StandardCharsets.UTF_8);
-        receipts.add(
+        acks.add(
             producer.sendBlocking(
                 ProducerRecord.of(topic, null, value), Duration.ofMillis(WAIT_MILLIS)));
       }
-      for (CompletableFuture<RecordMetadata> receipt : receipts) {
-        receipt.get(60, TimeUnit.SECONDS);
+      for (CompletableFuture<RecordMetadata> ack : acks) {
+        ack.get(60, TimeUnit.SECONDS);
       }
     }
   }
@@ -122,9 +122,9 @@ class PeerAuthenticationIT {
       assertThat(stranger.isClosed()).isTrue();
     }
     try (RawClient stranger = connect(1)) {
-      RawClient.Response answer =
+      RawClient.Response response =
           stranger.peerHello(cluster.clusterId(), 2, ClusterSecret.random());
-      assertThat(answer.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+      assertThat(response.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(stranger.isClosed()).isTrue();
     }
     try (RawClient stranger = connect(1)) {
@@ -197,9 +197,9 @@ class PeerAuthenticationIT {
 
     // The secret alone is not enough.
     try (RawClient plain = connect(1)) {
-      RawClient.Response refused = plain.peerHello(cluster.clusterId(), 2, secret());
-      assertThat(refused.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
-      assertThat(refused.error().getText()).startsWith("Broker 2: TLS is required");
+      RawClient.Response rejected = plain.peerHello(cluster.clusterId(), 2, secret());
+      assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
+      assertThat(rejected.error().getText()).startsWith("Broker 2: TLS is required");
       assertThat(plain.isClosed()).isTrue();
     }
 

@@ -152,7 +152,7 @@ class PowerLossIT {
       long[] next = new long[PARTITIONS];
       long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
       while (!complete(next, reader)) {
-        assertThat(System.nanoTime()).as("reading ends in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
           String value = new String(record.value(), StandardCharsets.UTF_8);
           assertThat(record.offset()).as("dense offsets").isEqualTo(next[record.partition()]++);

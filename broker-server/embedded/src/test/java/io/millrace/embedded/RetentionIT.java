@@ -189,11 +189,11 @@ class RetentionIT {
     create(TopicSpec.builder(TOPIC).partitions(1).replicas(3).segmentBytes(64 << 10).build());
     produce(40, 5_000);
     ReaderConfig config = ReaderConfig.builder().prefetch(5).build();
-    try (Reader<byte[], byte[]> told = client.reader(config);
+    try (Reader<byte[], byte[]> reported = client.reader(config);
         Reader<byte[], byte[]> skipping =
             client.reader(
                 ReaderConfig.builder().prefetch(5).dataLossPolicy(DataLossPolicy.SKIP).build())) {
-      for (Reader<byte[], byte[]> reader : List.of(told, skipping)) {
+      for (Reader<byte[], byte[]> reader : List.of(reported, skipping)) {
         reader.assign(List.of(PARTITION));
         reader.seek(PARTITION, 0);
         assertThat(poll(reader)).isPositive();
@@ -204,8 +204,8 @@ class RetentionIT {
       assertThatThrownBy(
               () -> {
                 while (true) {
-                  position[0] = told.position(PARTITION);
-                  poll(told);
+                  position[0] = reported.position(PARTITION);
+                  poll(reported);
                 }
               })
           .isInstanceOfSatisfying(

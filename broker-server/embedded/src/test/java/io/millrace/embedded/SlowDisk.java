@@ -9,13 +9,13 @@ import java.lang.reflect.Proxy;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
-/** The real disk, whose syncs take as long as a test says. */
+/** The local disk with a configurable fsync delay. */
 final class SlowDisk {
 
   private final Disk real = new LocalDisk();
   private volatile long syncMillis;
 
-  /** From now on, for each file that is synced. */
+  /** Sets the delay of each later file fsync. */
   void syncTakes(long millis) {
     syncMillis = millis;
   }

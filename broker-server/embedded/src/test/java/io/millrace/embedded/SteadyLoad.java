@@ -20,10 +20,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Sends numbered records to one partition with the default producer, some hundred per second, while
- * a test hurts the cluster; knows what was acknowledged and when.
- *
- * <p>Threads: one of its own sends; the rest from any.
+ * Sends a few hundred numbered records per second to one partition while a test injects faults, and
+ * tracks their acks. Sends from its own thread. Thread-safe.
  */
 final class SteadyLoad implements AutoCloseable {
 
@@ -55,9 +53,9 @@ final class SteadyLoad implements AutoCloseable {
       producer
           .send(ProducerRecord.of(topic, null, value(number)))
           .whenComplete(
-              (receipt, failure) -> {
+              (ack, failure) -> {
                 if (failure == null) {
-                  acked(number, receipt.offset());
+                  acked(number, ack.offset());
                 } else {
                   failures.put(
                       number,
@@ -71,7 +69,7 @@ final class SteadyLoad implements AutoCloseable {
     }
   }
 
-  /** The client's callback thread alone. */
+  /** Runs only on the client's callback thread. */
   private void acked(int number, long offset) {
     offsets.put(number, offset);
     long now = System.nanoTime();
@@ -94,18 +92,18 @@ final class SteadyLoad implements AutoCloseable {
     return lastAcked >= number;
   }
 
-  /** Longest time without an acknowledgement since the last call, which may still go on. */
+  /** Returns the longest gap between acks since the last call, including the current gap. */
   long takeLongestGapMillis() {
     long gap = Math.max(longestGapNanos, System.nanoTime() - lastAckNanos);
     longestGapNanos = 0;
     return TimeUnit.NANOSECONDS.toMillis(gap);
   }
 
-  /** Ends sending and waits until every record is decided. */
+  /** Stops sending and waits until every send has completed. */
   void stop(EmbeddedCluster cluster) throws InterruptedException {
     stopping = true;
     sender.join();
-    cluster.await("a decision on every record", END_MILLIS, () -> decided.get() == sent.get());
+    cluster.await("all sends to complete", END_MILLIS, () -> decided.get() == sent.get());
   }
 
   Map<Integer, Outcome> failures() {
@@ -116,7 +114,7 @@ final class SteadyLoad implements AutoCloseable {
     return offsets.size();
   }
 
-  /** Reads everything: acknowledged records are there once at their offset, in order. */
+  /** Checks that each acknowledged record is stored once, in order, at its acknowledged offset. */
   void verify(MillraceClient client) {
     List<Integer> log = new ArrayList<>();
     try (Reader<byte[], byte[]> reader = client.reader()) {
@@ -124,7 +122,7 @@ final class SteadyLoad implements AutoCloseable {
       long end = reader.endOffsets().values().iterator().next();
       long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(END_MILLIS);
       while (log.size() < end) {
-        assertThat(System.nanoTime()).as("reading to the end in time").isLessThan(deadline);
+        assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(1000))) {
           assertThat(record.offset()).as("offsets are dense").isEqualTo(log.size());
           String text = new String(record.value(), StandardCharsets.UTF_8);
@@ -133,7 +131,7 @@ final class SteadyLoad implements AutoCloseable {
       }
     }
     List<Integer> ours = log.stream().filter(number -> number >= 0).toList();
-    assertThat(ours).as("in the order of sending, each once").isSorted().doesNotHaveDuplicates();
+    assertThat(ours).as("send order without duplicates").isSorted().doesNotHaveDuplicates();
     offsets.forEach(
         (number, offset) ->
             assertThat(offset < log.size() ? log.get(offset.intValue()) : null)

@@ -60,7 +60,7 @@ class JRaftPatchesTest {
   }
 
   @Test
-  void aRingHasNoThreadOfItsOwn() throws Exception {
+  void ringUsesSharedThreads() throws Exception {
     int before = Thread.activeCount();
     List<RingBuffer<AtomicInteger>> rings = new ArrayList<>();
     CountDownLatch handled = new CountDownLatch(200);
@@ -80,7 +80,7 @@ class JRaftPatchesTest {
   }
 
   @Test
-  void theReadIndexRingIsSmallAndItsScannerNeverRuns() throws Exception {
+  void disablesReadIndexScannerAndShrinksItsRing() throws Exception {
     var disruptor =
         DisruptorBuilder.<AtomicInteger>newInstance()
             .setEventFactory(AtomicInteger::new)
@@ -142,7 +142,7 @@ class JRaftPatchesTest {
   }
 
   @Test
-  void aHeartbeatGoesOutOnTheThreadOfItsTimer() throws Exception {
+  void sendsHeartbeatOnTimerThread() throws Exception {
     CompletableFuture<Thread> timer = new CompletableFuture<>();
     CompletableFuture<Thread> sender = new CompletableFuture<>();
     JRaftUtils.raftTimerFactory()
@@ -158,7 +158,7 @@ class JRaftPatchesTest {
   }
 
   @Test
-  void theThreadsOfAnIdlePoolEnd() {
+  void idlePoolThreadsExit() {
     ThreadPoolExecutor pool =
         ThreadPoolUtil.newBuilder()
             .poolName("t")

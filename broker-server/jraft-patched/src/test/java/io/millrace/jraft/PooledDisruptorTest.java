@@ -95,7 +95,7 @@ class PooledDisruptorTest {
   }
 
   @Test
-  void theLastEventOfABatchIsMarked() throws Exception {
+  void marksEndOfBatch() throws Exception {
     PooledDisruptor<Slot> disruptor = disruptor(16);
     List<String> seen = Collections.synchronizedList(new ArrayList<>());
     CountDownLatch inside = new CountDownLatch(1);
@@ -133,7 +133,7 @@ class PooledDisruptorTest {
           @Override
           public void handleEventException(Throwable failure, long sequence, Slot event) {
             failed.add(event.value + " " + failure.getMessage());
-            throw new IllegalStateException("the handler of failures fails as well");
+            throw new IllegalStateException("injected exception handler failure");
           }
 
           @Override
@@ -173,7 +173,7 @@ class PooledDisruptorTest {
   }
 
   @Test
-  void takesOneHandler() {
+  void acceptsOnlyOneHandler() {
     PooledDisruptor<Slot> disruptor = disruptor(16);
     disruptor.handleEventsWith((slot, sequence, endOfBatch) -> {});
     assertThatThrownBy(() -> disruptor.handleEventsWith((slot, sequence, endOfBatch) -> {}))

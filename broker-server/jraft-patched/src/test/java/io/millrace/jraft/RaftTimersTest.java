@@ -10,9 +10,9 @@ class RaftTimersTest {
 
   private static final long ELECTION_TIMEOUT_MILLIS = TimeUnit.HOURS.toMillis(1);
 
-  /** Two candidates that split the votes try again soon, however long the election timeout is. */
+  /** After a split vote, candidates retry without waiting for the election timeout. */
   @Test
-  void aCandidateDoesNotWaitForAnElectionTimeout() throws InterruptedException {
+  void candidateRetriesBeforeElectionTimeout() throws InterruptedException {
     CountDownLatch timedOut = new CountDownLatch(1);
 
     new RaftTimers()

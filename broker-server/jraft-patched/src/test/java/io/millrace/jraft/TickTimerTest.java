@@ -41,7 +41,7 @@ class TickTimerTest {
   }
 
   @Test
-  void anEarlierTaskIsNotHeldUpByALaterOne() throws Exception {
+  void laterTaskDoesNotDelayEarlierOne() throws Exception {
     timer.schedule(() -> {}, 1, TimeUnit.HOURS, LONG_TICKS);
     CountDownLatch done = new CountDownLatch(1);
     timer.schedule(done::countDown, 10, TimeUnit.MILLISECONDS, LONG_TICKS);
@@ -66,12 +66,12 @@ class TickTimerTest {
     }
     done.await();
     int fullRuns = tasks / TickTimer.TASKS_PER_RUN;
-    // Each tick can end in one run that is not full; scheduling itself may take a while.
+    // Allow one partial chunk per tick, and extra ticks if scheduling is slow.
     assertThat(runs.get()).isBetween(fullRuns, fullRuns + 25);
   }
 
   @Test
-  void aCancelledTaskDoesNotRunAndAStartedOneCannotBeCancelled() throws Exception {
+  void cancelsOnlyBeforeStart() throws Exception {
     AtomicInteger ran = new AtomicInteger();
     TickTimer.Task cancelled =
         timer.schedule(ran::incrementAndGet, 30, TimeUnit.MILLISECONDS, LONG_TICKS);
@@ -144,7 +144,7 @@ class TickTimerTest {
     assertThat(TickTimer.atEndOfTick(() -> {})).as("outside a timer task").isFalse();
     List<String> order = Collections.synchronizedList(new ArrayList<>());
     CountDownLatch done = new CountDownLatch(1);
-    // Far longer than scheduling three tasks takes, so that nearly always they share a tick.
+    // Use a long tick, so that the three tasks almost always share it.
     for (int i = 1; i <= 3; i++) {
       int task = i;
       timer.schedule(
@@ -170,7 +170,7 @@ class TickTimerTest {
   }
 
   @Test
-  void aTickOnSeveralThreadsHasNoCommonEnd() throws Exception {
+  void rejectsEndOfTickActionWhenTickSpansThreads() throws Exception {
     int tasks = TickTimer.TASKS_PER_RUN + 1;
     List<Boolean> taken = Collections.synchronizedList(new ArrayList<>());
     CountDownLatch done = new CountDownLatch(tasks);
@@ -188,7 +188,7 @@ class TickTimerTest {
     assertThat(taken).containsOnly(false);
   }
 
-  /** A task that repeats itself is a little late each time; rounded up, it would lose a tick. */
+  /** A repeating task always runs slightly late, so rounding up would skip a tick. */
   @Test
   void roundingToNearestTickPreservesPeriod() {
     long millis = 1_000_000;
@@ -202,7 +202,7 @@ class TickTimerTest {
   }
 
   @Test
-  void aTaskThatThrowsHarmsNoOther() {
+  void failingTaskDoesNotAffectOthers() {
     AtomicInteger ran = new AtomicInteger();
     for (int i = 0; i < 20; i++) {
       boolean fails = i % 2 == 0;

@@ -22,7 +22,7 @@ class WorkerPoolTest {
   private static final long LONG_IDLE = TimeUnit.MINUTES.toNanos(5);
 
   @Test
-  void oneThreadIsEnoughForTasksThatComeOneAfterTheOther() throws Exception {
+  void sequentialTasksReuseOneThread() throws Exception {
     WorkerPool pool = new WorkerPool("t", 8, LONG_IDLE);
     Set<Thread> ran = ConcurrentHashMap.newKeySet();
     for (int i = 0; i < 10; i++) {
@@ -46,12 +46,12 @@ class WorkerPoolTest {
     WorkerPool pool = new WorkerPool("t", 3, LONG_IDLE);
     CyclicBarrier threeAtOnce = new CyclicBarrier(3);
     AtomicInteger atOnce = new AtomicInteger();
-    AtomicInteger most = new AtomicInteger();
+    AtomicInteger maximum = new AtomicInteger();
     CountDownLatch all = new CountDownLatch(30);
     for (int i = 0; i < 30; i++) {
       pool.execute(
           () -> {
-            most.accumulateAndGet(atOnce.incrementAndGet(), Math::max);
+            maximum.accumulateAndGet(atOnce.incrementAndGet(), Math::max);
             try {
               threeAtOnce.await(); // Fails the test by its timeout if fewer run at once.
             } catch (Exception e) {
@@ -63,7 +63,7 @@ class WorkerPoolTest {
           });
     }
     all.await();
-    assertThat(most).hasValueLessThanOrEqualTo(3);
+    assertThat(maximum).hasValueLessThanOrEqualTo(3);
     assertThat(pool.threads()).isEqualTo(3);
     assertThat(pool.close(10_000)).isTrue();
   }
@@ -103,7 +103,7 @@ class WorkerPoolTest {
   }
 
   @Test
-  void idleThreadsEnd() {
+  void idleThreadsExit() {
     WorkerPool pool = new WorkerPool("t", 4, TimeUnit.MILLISECONDS.toNanos(20));
     AtomicInteger ran = new AtomicInteger();
     for (int i = 0; i < 4; i++) {
@@ -116,7 +116,7 @@ class WorkerPoolTest {
   }
 
   @Test
-  void noTaskIsLostWhileThreadsComeAndGo() throws Exception {
+  void losesNoTaskWhileThreadsStartAndExit() throws Exception {
     WorkerPool pool = new WorkerPool("t", 2, 1);
     AtomicInteger ran = new AtomicInteger();
     int submitters = 4;
@@ -140,7 +140,7 @@ class WorkerPoolTest {
   }
 
   @Test
-  void aTaskThatThrowsOrIsInterruptedHarmsNoOther() throws Exception {
+  void failingOrInterruptedTaskDoesNotAffectOthers() throws Exception {
     WorkerPool pool = new WorkerPool("t", 1, LONG_IDLE);
     CountDownLatch after = new CountDownLatch(1);
     pool.execute(

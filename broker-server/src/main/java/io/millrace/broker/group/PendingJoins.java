@@ -55,7 +55,7 @@ final class PendingJoins {
     }
   }
 
-  /** Replaces a waiting member's heartbeat and responds to the older one. */
+  /** Replaces a waiting member's heartbeat, and responds to the replaced heartbeat. */
   void replace(Heartbeat heartbeat, RequestHandle handle, List<Effect> effects) {
     Waiting older = waiting.put(heartbeat.member(), new Waiting(heartbeat, handle));
     effects.add(

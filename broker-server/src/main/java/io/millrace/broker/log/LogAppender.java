@@ -108,8 +108,9 @@ final class LogAppender {
   }
 
   /**
-   * Checked before a TIME batch is written: inside the old segment, the new time would extend the
-   * retention of its records. Log time is replicated, so all replicas roll at the same entry.
+   * Checks the segment's age before a TIME batch is written. Writing that batch to the old segment
+   * would extend the retention of its records. Log time is replicated, so all replicas roll at the
+   * same entry.
    */
   private boolean exceedsSegmentAge(long logTime) {
     long maxAge = state.config.segmentMillis();

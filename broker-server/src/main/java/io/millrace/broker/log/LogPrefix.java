@@ -80,8 +80,9 @@ public final class LogPrefix {
   }
 
   /**
-   * Returns the first index that remains after dropping every closed segment that holds only
-   * records below {@code offset} and entries up to {@code lastIndexDropped}.
+   * Returns the log's first index after dropping all eligible segments. A closed segment is
+   * eligible if its records are below {@code offset} and its last index is at most {@code
+   * lastIndexDropped}.
    */
   public long firstIndexAbove(long offset, long lastIndexDropped) {
     LogView view = state.view;
@@ -90,7 +91,10 @@ public final class LogPrefix {
         view.fromIndex(lastIndexDropped + 1).get(0).name().firstIndex());
   }
 
-  /** Returns the last index before the newest segments that total {@code newestBytes}, or 0. */
+  /**
+   * Returns the last index that can be dropped while keeping {@code newestBytes} of log, or 0 if
+   * there is none.
+   */
   public long lastIndexBefore(long newestBytes) {
     LogView view = state.view;
     long bytes = 0;
@@ -166,7 +170,7 @@ public final class LogPrefix {
       throw new IllegalArgumentException(
           "No segment of " + state.directory + " starts at entry " + firstIndexKept);
     }
-    // The remaining segments must be durable, and hold the recovery point, before the rest goes.
+    // Fsync first, so that the recovery point lies in a segment that is kept.
     syncer.sync();
     for (LogSegment segment : view.segments().subList(0, view.segments().size() - kept.size())) {
       dropped.add(new Dropped(segment, System.nanoTime()));
@@ -208,9 +212,9 @@ public final class LogPrefix {
   }
 
   /**
-   * Deletes segments that were dropped at least {@code delayNanos} ago, or {@code minDelayNanos}
-   * ago while more than {@code maxBytes} await deletion. The next call retries a failed deletion.
-   * Fetch responses in flight stay valid because they keep their files open.
+   * Deletes segments that were dropped at least {@code delayNanos} ago. While more than {@code
+   * maxBytes} await deletion, the delay is only {@code minDelayNanos}. The next call retries a
+   * failed deletion. Fetch responses in flight stay valid because they keep their files open.
    *
    * @return nanoseconds until the next deletion is due, or {@code Long.MAX_VALUE} if there is none
    */

@@ -172,7 +172,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
       removeEntries(
           "reset",
           () -> {
-            prefix.deleteDropped(0, 0, 0); // Recovery would take these files for the log.
+            prefix.deleteDropped(0, 0, 0); // Recovery would mistake these files for live segments.
             truncator.reset(new SegmentName(nextOffset, nextIndex), quarantine);
           });
     }

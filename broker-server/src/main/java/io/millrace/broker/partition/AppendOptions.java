@@ -15,7 +15,10 @@ public record AppendOptions(long expectedTerm, boolean resume, Retry retry) {
    */
   public record Retry(long ageMillis, long createdMillis) {}
 
-  /** Returns the earliest time at which the batch may have been stored, or the maximum long. */
+  /**
+   * Returns the earliest time at which a previous attempt may have stored the batch. Returns {@link
+   * Long#MAX_VALUE} if no attempt can have stored it.
+   */
   long maybeStoredSince(long nowMillis) {
     return retry == null
         ? Long.MAX_VALUE

@@ -8,7 +8,9 @@ import java.util.List;
  *
  * <p>The client reports both numbers in every request and the broker keeps no count, so a lost
  * response leaks no credit. Batches are never split. If the next batch is larger than the credit,
- * it is sent whole, and {@code deliverUpTo} marks the part that the credit covers.
+ * it is sent whole, and {@code deliverUpTo} tells the client how much of it to pass to the
+ * application. Records are <em>in flight</em> from when the client receives them until it has
+ * processed them.
  *
  * <p>Example with a limit of 10 and a batch that holds offsets 100 to 124:
  *
@@ -52,7 +54,8 @@ final class FetchCredit {
   }
 
   /**
-   * Returns each partition's {@code deliverUpTo} for the records that earlier responses sent.
+   * Returns, for each partition, the offset up to which the client may pass already fetched records
+   * to the application.
    *
    * <p>The broker cannot know how many in-flight records of the other partitions are already
    * delivered, so it assumes that all are. If that leaves nothing for any partition, the limit is

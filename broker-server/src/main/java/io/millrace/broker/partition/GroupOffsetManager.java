@@ -22,8 +22,8 @@ import java.util.function.Consumer;
  * Serves the claims and offset commits of consumer groups at a partition's leader.
  *
  * <p>Each command is an entry in the partition's own Raft log, so it is as durable as a record. The
- * reply is sent when {@link ConsumerGroupTable} has applied it. Every command is safe to retry. See
- * {@code docs/inside/groups.md}.
+ * response is sent when {@link ConsumerGroupTable} has applied it. Every command is safe to retry.
+ * See {@code docs/inside/groups.md}.
  *
  * <p>Thread-safe. Callbacks run exactly once, on any thread.
  */
@@ -213,7 +213,7 @@ public final class GroupOffsetManager {
     return Objects.requireNonNullElse(table.get(group), GroupOffsets.NONE);
   }
 
-  /** Returns the newest epoch that has claimed or fenced the partition, or 0. */
+  /** Returns the group's fence epoch, or 0 if it has none. */
   public long fenceEpoch(String group) {
     return offsets(group).fenceEpoch();
   }

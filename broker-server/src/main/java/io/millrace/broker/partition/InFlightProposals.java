@@ -15,9 +15,9 @@ import java.util.function.LongSupplier;
 /**
  * Tracks a partition's unfinished proposals and decides whether another one fits.
  *
- * <p>Raft keeps an entry on the heap until it is both applied and written locally, so the limits
- * count it that long. They also keep Raft's queue from overflowing, which would reject one batch
- * but accept the next.
+ * <p>Raft keeps an entry on the heap until it is both applied and written locally, so it counts
+ * against the limits until then. The limits also keep Raft's queue from overflowing, which would
+ * reject one batch but accept the next.
  *
  * <p>Guarded by the sequencer's state lock.
  */

@@ -76,7 +76,10 @@ final class LogTimeline {
     return UNKNOWN;
   }
 
-  /** Uses the end time of the previous segment, or else of the record's own segment. */
+  /**
+   * Estimates a record's time as the end time of the previous segment. Falls back to the end time
+   * of its own segment.
+   */
   private static long bySegment(long offset, List<SegmentStats> segments) {
     long before = UNKNOWN;
     for (SegmentStats segment : segments) {

@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
  * point for client operations, which only the leader serves.
  *
  * <p>A produce goes {@link #append} → Raft → {@link #apply} → {@code Sequencer.acknowledge}. The
- * Raft log is the partition log, so applying a batch writes nothing. It only assigns offsets and
- * advances the high watermark.
+ * Raft log is the partition log, so applying a batch writes nothing. It only computes the batch's
+ * offsets for the ack and advances the high watermark.
  *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
@@ -159,7 +159,9 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.moveLogStart(logStartOffset, this::logIfFailed);
   }
 
-  /** On the leader, makes the start of the local log the log start offset of all replicas. */
+  /**
+   * On the leader, advances the replicated log start offset to the first offset in the local log.
+   */
   public void replicateLocalLogStart() {
     sequencer.moveLogStart(log.logStartOffset(), this::logIfFailed);
   }

@@ -126,7 +126,7 @@ final class PendingFetch implements FetchWaiter {
     if (!parked) {
       park();
     } else if (params.minBytes() > 1) {
-      // A wakeup during this attempt was compared with the previous threshold.
+      // Check again: a wakeup during this attempt still used the old threshold.
       dataArrived();
     }
   }

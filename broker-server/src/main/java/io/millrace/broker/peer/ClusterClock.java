@@ -103,7 +103,8 @@ public final class ClusterClock {
     if (sorted.length == 0) {
       return 0;
     }
-    // The median includes the local clock. Of two middle values, the earlier deletes less data.
+    // The median includes the local clock. With an even count, use the earlier
+    // of the two middle values, so that retention deletes less.
     int middle = sorted.length / 2;
     long median = Math.min(ahead, sorted[middle]);
     if (middle > 0) {

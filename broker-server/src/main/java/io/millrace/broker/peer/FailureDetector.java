@@ -50,9 +50,9 @@ public final class FailureDetector implements AutoCloseable {
   static final long SILENCE_MILLIS = 800;
 
   /**
-   * A peer that acknowledged a ping sent within this time cannot suspect this broker yet. It is
-   * below {@link #SILENCE_MILLIS} to allow for clock drift, and above the two intervals that an
-   * acknowledgement can take.
+   * After this broker sends a ping, a peer that receives it considers the broker alive for at least
+   * this long. The value is below {@link #SILENCE_MILLIS} to allow for clock drift, and above the
+   * two intervals that an acknowledgement can take.
    */
   static final long CONTACT_MILLIS = 650;
 
@@ -172,14 +172,15 @@ public final class FailureDetector implements AutoCloseable {
       if (!peer.acknowledged || sentNanos - peer.ackedPingNanos > 0) {
         peer.acknowledged = true;
         peer.ackedPingNanos = sentNanos;
+        // A ping sent before the last reconnect says nothing about the new connections.
         if (sentNanos - peer.lastWorkingNanos > 0) {
-          peer.lastWorkingNanos = sentNanos; // Never move back before a reconnect.
+          peer.lastWorkingNanos = sentNanos;
         }
       }
     }
   }
 
-  /** Returns whether the peer cannot be suspecting this broker. See {@link #CONTACT_MILLIS}. */
+  /** Returns whether the peer acknowledged a ping sent within the last {@link #CONTACT_MILLIS}. */
   boolean hasContact(int brokerId) {
     Peer peer = peers.get(brokerId);
     if (peer == null) {

@@ -109,7 +109,8 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   /**
-   * Any index of an incarnation is higher than those of its predecessors, so one write suffices.
+   * Stores an incarnation only once, because its first index already exceeds those of all earlier
+   * incarnations.
    */
   private boolean isStored(int brokerId, Registration registration) {
     Registration old = stored.get(brokerId);

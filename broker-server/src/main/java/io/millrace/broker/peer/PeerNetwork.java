@@ -202,8 +202,8 @@ public final class PeerNetwork implements AutoCloseable {
   }
 
   /**
-   * Returns whether the peer is connected and acknowledged a ping so recently that it cannot be
-   * suspecting this broker.
+   * Returns whether the peer is connected and has recently acknowledged a ping, which proves that
+   * it still considers this broker alive.
    */
   public boolean hasContact(int brokerId) {
     return isConnected(brokerId) && detector.hasContact(brokerId);

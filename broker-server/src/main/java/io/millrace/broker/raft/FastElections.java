@@ -43,7 +43,9 @@ public final class FastElections implements AutoCloseable {
    */
   private static final int BACKOFF_INTERVAL_MILLIS = 1000;
 
-  /** A longer delay would be reset by the next doubling before any replica campaigned. */
+  /**
+   * Caps the rank delay. Each doubling restarts the timers, so a longer delay would never expire.
+   */
   private static final int MAX_DOUBLINGS = 3;
 
   /** Gives an existing leader time to contact a replica that has just started. */

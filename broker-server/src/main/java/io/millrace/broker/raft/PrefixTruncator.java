@@ -56,8 +56,8 @@ final class PrefixTruncator {
   private final AtomicBoolean snapshotInFlight = new AtomicBoolean();
 
   /**
-   * JRaft's first index once its log thread has run the requested truncation. Repeating the request
-   * in the meantime could fill that thread's ring buffer and make JRaft reject appends.
+   * The first index that JRaft will have after the pending truncation. Repeating the request in the
+   * meantime could fill that thread's ring buffer and make JRaft reject appends.
    */
   private volatile long pendingFirstIndex;
 

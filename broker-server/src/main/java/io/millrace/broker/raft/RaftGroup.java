@@ -42,8 +42,8 @@ public interface RaftGroup {
   List<Integer> memberBrokers();
 
   /**
-   * Returns the remote voters that are low on disk space if they prevent a majority from storing
-   * records, or else an empty list.
+   * Returns the remote voters that are low on disk space. The list is empty as long as a majority
+   * can still store records.
    */
   List<Integer> votersLowOnSpace();
 

@@ -317,7 +317,8 @@ public final class Replica implements RaftGroup {
   }
 
   private boolean compareLogStart() throws IOException {
-    long offset = log.logStartOffset(); // Read first: the state advances before the log.
+    // Read the local offset first, because retention advances the replicated one before it.
+    long offset = log.logStartOffset();
     long first = log.firstIndex();
     if (stateMachine.isValidLogStart(offset)) {
       return true;
@@ -506,8 +507,8 @@ public final class Replica implements RaftGroup {
   void beginFastElection(int timeoutMillis, int firstTryMillis) {
     node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.FAST_ELECTION_DELAY_MILLIS);
     node.resetElectionTimeoutMs(firstTryMillis);
-    // JRaft uses one setting for both, so overwrite it after arming the timer. Taking the node lock
-    // in isLeader publishes the write.
+    // JRaft has one setting for both timeouts, so overwrite it after arming the timer. Taking the
+    // node lock in isLeader publishes the write.
     node.getOptions().setElectionTimeoutMs(timeoutMillis);
     node.isLeader(true);
   }

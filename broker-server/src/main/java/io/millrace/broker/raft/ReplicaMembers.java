@@ -34,7 +34,8 @@ public final class ReplicaMembers {
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaMembers.class);
 
   /**
-   * Exceeds any plausible number of missed elections, yet is small for the 31-bit term in a batch.
+   * The term increase in an unsafe recovery. It exceeds any plausible number of missed elections,
+   * but is far below the 31-bit limit on terms.
    */
   private static final long SKIPPED_TERMS = 1000;
 
@@ -232,8 +233,8 @@ public final class ReplicaMembers {
 
   /**
    * Advances the term beyond any that the lost replicas may have used, because clients and brokers
-   * trust the leader with the highest term. Any request with a higher term does that (Raft section
-   * 5.1). This one claims an empty log, so it wins no vote.
+   * trust the leader with the highest term. A node adopts the higher term of any request (Raft
+   * section 5.1). The request used here claims an empty log, so it wins no vote.
    */
   private void skipTerms() {
     node.handleRequestVoteRequest(

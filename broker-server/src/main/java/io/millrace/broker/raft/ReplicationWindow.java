@@ -21,9 +21,7 @@ public record ReplicationWindow(int messages, int bodyBytes) {
   /** All windows together may use a quarter of the heap. */
   private static final int HEAP_DIVISOR = 4;
 
-  /**
-   * Divides the budget among the groups this broker leads, each with {@code followers} followers.
-   */
+  /** Divides the budget equally among all followers of the Raft groups that this broker leads. */
   public static ReplicationWindow of(long maxHeapBytes, int ledGroups, int followers) {
     long bytesPerFollower = maxHeapBytes / HEAP_DIVISOR / Math.max(1, (long) ledGroups * followers);
     int body =

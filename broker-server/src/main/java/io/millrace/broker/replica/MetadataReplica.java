@@ -21,12 +21,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This broker's replica of the metadata group. An initial voter has replica index 0. A broker that
- * joins later, or whose replica was replaced, receives a higher index when it registers and then
- * copies the log from the leader. The index is stored in {@code raft/meta-replica}.
+ * This broker's replica of the metadata group. An initial voter has idx 0 (see {@code
+ * ReplicaEntry}). A broker that joins later, or whose replica was replaced, receives a higher idx
+ * when it registers and then copies the log from the leader. The idx is stored in {@code
+ * raft/meta-replica}.
  *
  * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new
- * index is stored last. After a crash in between, the peers trigger the replacement again. The term
+ * idx is stored last. After a crash in between, the peers trigger the replacement again. The term
  * and vote are always kept.
  *
  * <p>Threading: thread-safe. Replacements run on the executor.
@@ -69,12 +70,12 @@ public final class MetadataReplica {
     return idx < 0;
   }
 
-  /** Returns whether the given replica index supersedes the local one. */
+  /** Returns whether the given idx supersedes the local one. */
   public boolean isReplacedBy(int laterIdx) {
     return idx >= 0 && laterIdx > idx;
   }
 
-  /** Starts the replica if its index has been assigned. */
+  /** Starts the replica if its idx has been assigned. */
   public synchronized void start() {
     if (idx >= 0) {
       replicas.start(spec(idx), this::resetStateMachine);
@@ -101,7 +102,7 @@ public final class MetadataReplica {
     return group;
   }
 
-  /** Adopts the replica index that the metadata leader assigned at registration. */
+  /** Adopts the idx that the metadata leader assigned at registration. */
   public void registered(int givenIdx) {
     if (givenIdx > 0) {
       executor.execute(() -> become(givenIdx));
@@ -123,7 +124,7 @@ public final class MetadataReplica {
       idx = givenIdx;
       start();
     } catch (IOException | RuntimeException e) {
-      // The peers keep announcing the new index, which triggers a retry.
+      // The peers keep announcing the new idx, which triggers a retry.
       LOG.error("Failed to create the metadata replica", e);
     }
   }

@@ -16,7 +16,7 @@ import java.util.function.LongConsumer;
 /**
  * The claims and committed offsets of all consumer groups in one partition.
  *
- * <p>A group's <em>fence epoch</em> is the newest epoch that has claimed the partition. Only that
+ * <p>A group's <em>fence epoch</em> is the epoch of its latest claim on the partition. Only that
  * claim may commit, so a former owner cannot overwrite its successor's progress. The set of
  * processed offsets only grows, unless a commit asks to rewind.
  *

@@ -5,9 +5,10 @@ import io.millrace.broker.state.message.GroupImage;
 /**
  * The state of one consumer group in one partition.
  *
- * @param fenceEpoch the newest epoch that has claimed or fenced the partition, or 0
- * @param member the member with that epoch, or empty if an admin operation set it
- * @param held true until that claim is released
+ * @param fenceEpoch the epoch of the latest claim or admin operation, or 0 if there was none.
+ *     Requests with a lower epoch are rejected.
+ * @param member the member that made the latest claim, or empty after an admin operation
+ * @param held whether that member still owns the partition
  * @param processed the committed offsets, or null if there are none
  * @param commitTimeMillis the log time of the last commit, or 0
  */
@@ -41,7 +42,7 @@ public record GroupOffsets(
     return "epoch " + epoch + " is fenced by epoch " + fenceEpoch + " of " + owner;
   }
 
-  /** Explains why an epoch that is not fenced does not own the partition either. */
+  /** Returns the error message for a claim that was released or never made. */
   public String describeNotClaimed(long epoch) {
     return epoch > fenceEpoch
         ? "claim " + epoch + " was never made; the newest is " + fenceEpoch

@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Producer state that only the leader has: in-flight batches, and the sequence at which a rejected
- * batch blocks its successors. After a failover, client retries rebuild it.
+ * Producer state that only the leader has: in-flight batches, and any rejected batch that must be
+ * retried before later ones are accepted. After a failover, client retries rebuild it.
  *
  * <p>The oldest entries without in-flight batches are evicted. This is safe, because the sequence
  * check still rejects a batch after a gap.

@@ -43,7 +43,7 @@ public final class ProducerTable<H> {
    * Checks a batch without changing state. The caller then records its acceptance or rejection.
    *
    * @param maybeStoredSince the earliest time at which an earlier attempt may have stored the
-   *     batch, or {@code Long.MAX_VALUE} if none can have
+   *     batch, or {@code Long.MAX_VALUE} if there was no such attempt
    */
   public Decision<H> decide(BatchId id, boolean resume, long maybeStoredSince) {
     CommittedProducers.Producer producer = committed.get(id.producerId());

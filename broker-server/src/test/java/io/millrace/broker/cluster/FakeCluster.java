@@ -165,7 +165,7 @@ public final class FakeCluster {
     }
   }
 
-  /** With a leader and all brokers registered. */
+  /** Creates a cluster that has a leader and whose brokers are all registered. */
   public static FakeCluster started(int brokers) {
     FakeCluster cluster = new FakeCluster(brokers);
     cluster.elect(1);
@@ -183,7 +183,7 @@ public final class FakeCluster {
     return nodes.get(id);
   }
 
-  /** Commits what was proposed and lets all brokers that do not lag apply it. */
+  /** Commits all proposals and applies them on the brokers that are not lagging. */
   void commit() {
     if (holdCommits) {
       return;
@@ -250,7 +250,7 @@ public final class FakeCluster {
     return future.join();
   }
 
-  /** Every partition of a topic is led by its preferred broker, known everywhere. */
+  /** Elects the preferred leader of each partition and announces it to all brokers. */
   void leadAll(TopicEntry topic) {
     for (int p = 0; p < topic.partitions().size(); p++) {
       lead(topic, p, topic.partitions().get(p).replicas().get(0).broker(), 1);

@@ -31,7 +31,7 @@ final class FakeReplicas implements LocalReplicas {
   private final Map<ReplicaId, Directory> quarantined = new TreeMap<>();
   private final Map<ReplicaId, Directory> gone = new TreeMap<>();
   private final Set<ReplicaId> running = new TreeSet<>();
-  // Known to the test only: replicas that took part in their group at some time.
+  // Replicas that have ever joined their Raft group. Used only for assertions.
   private final Set<ReplicaId> everStarted = new HashSet<>();
   final Map<ReplicaId, String> marks = new HashMap<>();
   final Map<ReplicaId, IOException> startFailures = new HashMap<>();

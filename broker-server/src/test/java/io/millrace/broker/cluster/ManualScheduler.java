@@ -4,7 +4,7 @@ import io.millrace.broker.common.Scheduler;
 import java.util.Comparator;
 import java.util.PriorityQueue;
 
-/** A clock that only moves when a test says so; due tasks run on the test's thread, in order. */
+/** A scheduler whose time the test advances. Due tasks run in order on the test's thread. */
 public final class ManualScheduler implements Scheduler {
 
   private record Task(long at, long order, Runnable action) {}

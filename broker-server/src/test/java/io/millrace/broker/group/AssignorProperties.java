@@ -116,9 +116,9 @@ class AssignorProperties {
     }
     Map<String, NavigableSet<GroupPartition>> given =
         Assignor.STICKY.assign(new Assignor.Input(now, topics, current));
-    int least = given.values().stream().mapToInt(NavigableSet::size).min().orElseThrow();
-    int most = given.values().stream().mapToInt(NavigableSet::size).max().orElseThrow();
-    assertThat(most - least).isLessThanOrEqualTo(1);
+    int minimum = given.values().stream().mapToInt(NavigableSet::size).min().orElseThrow();
+    int maximum = given.values().stream().mapToInt(NavigableSet::size).max().orElseThrow();
+    assertThat(maximum - minimum).isLessThanOrEqualTo(1);
     Map<GroupPartition, String> owners = owners(given);
     long moved =
         owners.entrySet().stream()

@@ -461,10 +461,10 @@ class GroupCoordinatorTest {
     Call poll = send(after("b", first));
     assertThat(poll.reply).isNull();
     // a still holds all four.
-    Call told = send(after("a", a));
-    assertThat(told.assigned()).containsExactly(0, 1);
+    Call reported = send(after("a", a));
+    assertThat(reported.assigned()).containsExactly(0, 1);
     assertThat(poll.reply).isNull();
-    send(after("a", told));
+    send(after("a", reported));
     assertThat(poll.assigned()).containsExactly(2, 3);
   }
 
@@ -473,8 +473,8 @@ class GroupCoordinatorTest {
     Call a = joined("a");
     Call b = joined("b");
     Call poll = send(after("b", b));
-    Call told = send(after("a", a));
-    send(after("a", told));
+    Call reported = send(after("a", a));
+    send(after("a", reported));
     assertThat(poll.assigned()).containsExactly(2, 3);
     // The entry still lists them as releasing.
     coordinator = new GroupCoordinator();
@@ -679,16 +679,16 @@ class GroupCoordinatorTest {
     now += 700;
     Call call = new Call();
     perform(coordinator.describe(view, GROUP, call, now));
-    GroupDescribeResponse told = (GroupDescribeResponse) call.reply;
-    assertThat(told.getPhase()).isEqualTo(GroupPhase.PHASE_REBALANCING);
-    assertThat(told.getTopicsList()).hasSize(1);
-    GroupMemberInfo first = told.getMembers(0);
+    GroupDescribeResponse reported = (GroupDescribeResponse) call.reply;
+    assertThat(reported.getPhase()).isEqualTo(GroupPhase.PHASE_REBALANCING);
+    assertThat(reported.getTopicsList()).hasSize(1);
+    GroupMemberInfo first = reported.getMembers(0);
     assertThat(first.getMember()).isEqualTo("a");
     assertThat(first.getHost()).isEqualTo("1.2.3.4");
     assertThat(first.getHeartbeatAgeMillis()).isEqualTo(700);
     assertThat(first.getNotesList()).containsExactly(note);
     assertThat(first.getHeldCount()).isEqualTo(4);
-    assertThat(told.getMembers(1).getPendingCount()).isEqualTo(2);
+    assertThat(reported.getMembers(1).getPendingCount()).isEqualTo(2);
     List<Effect> out = new ArrayList<>();
     assertThat(coordinator.list(view, now, out).get(0).getMembers()).isEqualTo(2);
   }

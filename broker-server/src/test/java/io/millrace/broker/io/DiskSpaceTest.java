@@ -50,14 +50,14 @@ class DiskSpaceTest {
 
   @Test
   void notifiesAfterEachLevelChange() {
-    List<Level> told = new ArrayList<>();
-    space.onChange(() -> told.add(space.level()));
+    List<Level> reported = new ArrayList<>();
+    space.onChange(() -> reported.add(space.level()));
     leave(41 * MIB);
     leave(39 * MIB);
     leave(38 * MIB);
     leave(9 * MIB);
     leave(60 * MIB);
-    assertThat(told).containsExactly(Level.LOW, Level.CRITICAL, Level.NORMAL);
+    assertThat(reported).containsExactly(Level.LOW, Level.CRITICAL, Level.NORMAL);
   }
 
   @Test

@@ -38,7 +38,7 @@ public final class SimulatedDisk implements Disk {
   /** Small, so that one append takes several writes. */
   private static final int WRITE_BUFFER_BYTES = 700;
 
-  /** Thrown by everything the process tries after it was killed. */
+  /** Thrown by every operation after the simulated process is killed. */
   public static final class KilledException extends IOException {
     private static final long serialVersionUID = 1;
 

@@ -328,10 +328,10 @@ class PartitionLogFailureTest {
     assertThat(log.logEndOffset()).isZero();
     log.append(entries(1, 1));
     log.close();
-    Path aside1 = LogScript.DIRECTORY.resolve("aside-1");
-    Path aside2 = LogScript.DIRECTORY.resolve("aside-2");
-    assertThat(disk.content(new SegmentName(0, 1).log(aside1)).length).isGreaterThan(1500);
-    assertThat(disk.content(new SegmentName(50, 100).log(aside2)).length).isGreaterThan(300);
+    Path quarantine1 = LogScript.DIRECTORY.resolve("aside-1");
+    Path quarantine2 = LogScript.DIRECTORY.resolve("aside-2");
+    assertThat(disk.content(new SegmentName(0, 1).log(quarantine1)).length).isGreaterThan(1500);
+    assertThat(disk.content(new SegmentName(50, 100).log(quarantine2)).length).isGreaterThan(300);
     try (PartitionLog again = open(FsyncPolicy.ALWAYS, false)) {
       assertThat(again.lastIndex()).isEqualTo(1);
     }

@@ -34,10 +34,10 @@ final class CountingAllocator extends AbstractByteBufAllocator {
     return counted(real.directBuffer(initialCapacity, maxCapacity));
   }
 
-  private ByteBuf counted(ByteBuf made) {
-    allocated.addAndGet(made.capacity());
+  private ByteBuf counted(ByteBuf created) {
+    allocated.addAndGet(created.capacity());
     peak.accumulateAndGet(used(), Math::max);
-    return made;
+    return created;
   }
 
   @Override

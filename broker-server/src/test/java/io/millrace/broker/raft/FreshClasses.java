@@ -13,7 +13,7 @@ public final class FreshClasses {
   private FreshClasses() {}
 
   /**
-   * @param first searched before the class path
+   * @param first locations to search before the class path
    */
   public static URLClassLoader loader(URL... first) throws MalformedURLException {
     List<URL> classPath = new ArrayList<>(List.of(first));

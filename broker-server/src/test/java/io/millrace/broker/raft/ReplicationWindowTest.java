@@ -34,7 +34,7 @@ class ReplicationWindowTest {
     assertThat(share.messages()).isBetween(2, 16);
     assertThat(share.bodyBytes()).isBetween(64 << 10, 1 << 20);
     long all = (long) share.messages() * share.bodyBytes() * led * followers;
-    long least = 2L * (64 << 10) * led * followers;
-    assertThat(all).isLessThanOrEqualTo(Math.max(heap / 4, least));
+    long minimum = 2L * (64 << 10) * led * followers;
+    assertThat(all).isLessThanOrEqualTo(Math.max(heap / 4, minimum));
   }
 }

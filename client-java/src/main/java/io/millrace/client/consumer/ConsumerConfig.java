@@ -256,7 +256,7 @@ public final class ConsumerConfig {
     }
 
     /**
-     * Enables static membership (KIP-345): a member that restarts with the same ID within the
+     * Enables static membership (KIP-345): a member that restarts with the same id within the
      * session timeout keeps its partitions. Default: none.
      */
     public Builder instanceId(String instanceId) {

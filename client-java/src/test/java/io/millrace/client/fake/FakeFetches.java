@@ -17,7 +17,7 @@ import java.util.List;
 /** A model of long polls and credit. Returns whole batches while credit remains. */
 final class FakeFetches {
 
-  private static final long LOOK_AGAIN_MILLIS = 3;
+  private static final long RECHECK_MILLIS = 3;
 
   private final FakeCluster cluster;
 
@@ -26,7 +26,7 @@ final class FakeFetches {
   }
 
   void fetch(FakeBroker broker, Channel channel, int correlation, FetchRequest request) {
-    look(
+    check(
         broker,
         channel,
         correlation,
@@ -52,7 +52,7 @@ final class FakeFetches {
         .setPartition(requested.getPartition());
   }
 
-  private void look(
+  private void check(
       FakeBroker broker, Channel channel, int correlation, FetchRequest request, long deadline) {
     if (channel == null || !channel.isActive()) {
       return;
@@ -115,7 +115,7 @@ final class FakeFetches {
     }
     boolean enough = bytes > 0 && bytes >= request.getMinBytes();
     if (!enough && !error && System.nanoTime() - deadline < 0) {
-      cluster.later(LOOK_AGAIN_MILLIS, () -> look(broker, channel, correlation, request, deadline));
+      cluster.later(RECHECK_MILLIS, () -> check(broker, channel, correlation, request, deadline));
       return;
     }
     ByteBuffer body = ByteBuffer.allocate(bytes);

@@ -23,7 +23,7 @@ import java.util.concurrent.TimeUnit;
 /** A model of the group coordinator. Guarded by the cluster's lock. */
 final class FakeGroups {
 
-  private static final long LOOK_AGAIN_MILLIS = 3;
+  private static final long RECHECK_MILLIS = 3;
 
   record PartId(ByteString topicId, int partition) {}
 
@@ -124,7 +124,7 @@ final class FakeGroups {
     rebalance(group);
     long number = ++member.heartbeats;
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(request.getMaxWaitMillis());
-    look(group, channel, correlation, request, number, deadline);
+    check(group, channel, correlation, request, number, deadline);
   }
 
   /** Handles the restart of a static member. */
@@ -149,7 +149,7 @@ final class FakeGroups {
     }
   }
 
-  private void look(
+  private void check(
       Group group,
       Channel channel,
       int correlation,
@@ -166,7 +166,7 @@ final class FakeGroups {
     boolean over = System.nanoTime() - deadline >= 0 || member.heartbeats > number;
     if (!over && revision(group, request) == request.getRevision()) {
       cluster.later(
-          LOOK_AGAIN_MILLIS, () -> look(group, channel, correlation, request, number, deadline));
+          RECHECK_MILLIS, () -> check(group, channel, correlation, request, number, deadline));
       return;
     }
     GroupHeartbeatResponse.Builder response =

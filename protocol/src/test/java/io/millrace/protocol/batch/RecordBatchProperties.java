@@ -59,8 +59,8 @@ class RecordBatchProperties {
       boolean fits = writer.tryAppend(in.timestamp(), in.key(), in.value(), in.headers());
       if (!fits) {
         assertThat(writer.estimatedBytes()).isEqualTo(before);
-        long most = BatchWriter.singleRecordBatchBytes(in.key(), in.value(), in.headers());
-        assertThat(before + most - BatchHeader.SIZE).isGreaterThan(maxBytes);
+        long maximum = BatchWriter.singleRecordBatchBytes(in.key(), in.value(), in.headers());
+        assertThat(before + maximum - BatchHeader.SIZE).isGreaterThan(maxBytes);
         break;
       }
       accepted.add(in);

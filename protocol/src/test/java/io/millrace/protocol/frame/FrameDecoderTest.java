@@ -32,12 +32,12 @@ class FrameDecoderTest {
   @Test
   void decodesFrameSplitAtAnyByte() {
     byte[] bytes = frameBytes("orders", new byte[] {1, 2, 3});
-    for (int cut = 0; cut <= bytes.length; cut++) {
-      channel.writeInbound(Unpooled.copiedBuffer(bytes, 0, cut));
-      if (cut < bytes.length) {
-        assertThat((Object) channel.readInbound()).as("split at %d", cut).isNull();
+    for (int split = 0; split <= bytes.length; split++) {
+      channel.writeInbound(Unpooled.copiedBuffer(bytes, 0, split));
+      if (split < bytes.length) {
+        assertThat((Object) channel.readInbound()).as("split at %d", split).isNull();
       }
-      channel.writeInbound(Unpooled.copiedBuffer(bytes, cut, bytes.length - cut));
+      channel.writeInbound(Unpooled.copiedBuffer(bytes, split, bytes.length - split));
       assertFrame(channel.readInbound(), "orders", new byte[] {1, 2, 3});
     }
     assertThat(channel.finish()).isFalse();

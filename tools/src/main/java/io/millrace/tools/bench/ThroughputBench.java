@@ -58,7 +58,7 @@ abstract class ThroughputBench implements Callable<Integer> {
     return fields;
   }
 
-  /** The results of an interrupted run must not pass for those of a complete one. */
+  /** Fails an interrupted run, so that partial results are not mistaken for complete ones. */
   static void requireComplete(SteadyWindow window, long records) {
     if (window.count() < records) {
       throw new SignalException("after %,d of %,d records", window.count(), records);

@@ -94,7 +94,7 @@ public record ClusterFile(
     Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
   }
 
-  /** Returns the broker, or throws {@link CommandException} if there is none with this ID. */
+  /** Returns the broker, or throws {@link CommandException} if there is none with this id. */
   public Member member(int brokerId) {
     int index = ids().indexOf(brokerId);
     if (index < 0) {

@@ -9,11 +9,11 @@ import java.util.Map;
  *
  * <pre>
  * HOME/
- *   cluster.json             cluster ID, broker addresses and JVM settings
+ *   cluster.json             cluster id, broker addresses and JVM settings
  *   cluster.secret           shared secret that authenticates the brokers, mode 600
  *   broker-N/
  *     broker.properties      generated at each start
- *     pid                    process ID and process start time
+ *     pid                    process id and process start time
  *     data/                  data directory
  *     log/broker.log         standard output
  *     log/broker.err         standard error since the last start

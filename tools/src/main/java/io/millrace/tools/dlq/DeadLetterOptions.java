@@ -22,7 +22,7 @@ final class DeadLetterOptions {
       paramLabel = "N",
       description =
           "Maximum number of records, oldest first in each partition. Default: all, or 20 for"
-              + " show.")
+              + " show")
   private Long limit;
 
   /** Selects up to {@code maxRecords} records with one key, or with any key if it is null. */

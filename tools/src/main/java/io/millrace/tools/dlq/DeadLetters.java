@@ -208,7 +208,7 @@ public final class DeadLetters {
             .count();
     if (lost > 0) {
       throw new CommandException(
-          Formats.count(lost, "letter")
+          Formats.count(lost, "dead letter")
               + " of "
               + tp
               + " could not be marked and would be redriven again: the broker has no memory"

@@ -39,7 +39,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       names = "--rate",
       paramLabel = "N",
       defaultValue = "100",
-      description = "Records per second, or 0 for no limit. Default: 100.")
+      description = "Records per second, or 0 for no limit. Default: 100")
   private double rate;
 
   @Option(
@@ -48,7 +48,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       defaultValue = "10",
       description =
           "Stop when this percentage of the sent records, and at least 5, have failed"
-              + " again. Default: 10.")
+              + " again. Default: 10")
   private double stopAt;
 
   @Option(

@@ -35,7 +35,7 @@ import java.util.TreeSet;
  * topic if its headers name no group. Records are sent one at a time to preserve their order, and
  * are marked after they are acknowledged. After a crash, the next run may resend a few.
  *
- * <p>Each record carries the ID of this run. The run counts that ID in the dead-letter topic and
+ * <p>Each record carries the id of this run. The run counts that id in the dead-letter topic and
  * the later retry topics, and stops if too many records fail again. Not thread-safe.
  */
 final class Redrive {

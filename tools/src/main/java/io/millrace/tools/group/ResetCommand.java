@@ -54,8 +54,7 @@ final class ResetCommand implements Callable<Integer> {
   @Option(
       names = "--partition",
       paramLabel = "P",
-      description =
-          "Reset only this partition. Required with --to-offset. Default: all partitions.")
+      description = "Reset only this partition. Required with --to-offset. Default: all partitions")
   private Integer partition;
 
   @Option(names = "--force", description = "Remove and fence active members.")

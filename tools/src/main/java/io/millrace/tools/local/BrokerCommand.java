@@ -65,7 +65,7 @@ public final class BrokerCommand {
     @Option(
         names = "--cluster-id",
         paramLabel = "ID",
-        description = "Permanent ID of the cluster. Default: generate and print a new one")
+        description = "Permanent id of the cluster. Default: generate and print a new one")
     private String clusterId;
 
     @Option(

@@ -93,7 +93,7 @@ public final class BrokerProcess {
     return state() == ProcessState.DOWN;
   }
 
-  /** Returns the process ID, or throws {@link CommandException} if the broker is down. */
+  /** Returns the process id, or throws {@link CommandException} if the broker is down. */
   public long pid() throws IOException {
     requireAlive();
     return ProcessIdentity.read(pidFile).orElseThrow().pid();

@@ -30,7 +30,7 @@ public final class ClusterCommand {
 
   /** The broker that a subcommand acts on. */
   public static final class BrokerId {
-    @Parameters(paramLabel = "N", description = "Broker ID, as shown by cluster status.")
+    @Parameters(paramLabel = "N", description = "Broker id, as shown by cluster status.")
     public int id;
   }
 

@@ -39,7 +39,7 @@ final class ClusterView {
   private final Map<String, Map<Integer, RaftGroupView>> groups = new TreeMap<>();
 
   /**
-   * Creates a view. All maps are keyed by broker ID.
+   * Creates a view. All maps are keyed by broker id.
    *
    * @param errors why a broker's status or metadata is missing
    * @param baseline an earlier view for {@link RaftGroupView#problems}, or null

@@ -127,12 +127,12 @@ public final class LocalCluster {
     return file;
   }
 
-  /** Returns a broker's process, or throws {@link CommandException} if the ID is unknown. */
+  /** Returns a broker's process, or throws {@link CommandException} if the id is unknown. */
   public BrokerProcess broker(int id) {
     return new BrokerProcess(home, file.member(id).id());
   }
 
-  /** Returns the IDs of the brokers that are in one of the given states. */
+  /** Returns the ids of the brokers that are in one of the given states. */
   public List<Integer> brokersIn(ProcessState... states) throws IOException {
     var ids = new ArrayList<Integer>();
     for (int id : file.ids()) {
@@ -314,7 +314,7 @@ public final class LocalCluster {
     ClusterProbe.await(this, timeout, ClusterView::problems);
   }
 
-  /** Stops all brokers. Returns the IDs of those that missed the timeout and were killed. */
+  /** Stops all brokers. Returns the ids of those that missed the timeout and were killed. */
   public List<Integer> down(Duration timeout) throws IOException, InterruptedException {
     for (int id : file.ids()) {
       broker(id).requestStop();

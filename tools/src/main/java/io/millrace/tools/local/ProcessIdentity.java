@@ -12,9 +12,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Identifies a process by its ID and start time, so that a reused ID is never mistaken for it.
+ * Identifies a process by its id and start time, so that a reused id is never mistaken for it.
  *
- * @param start an opaque start time. On Linux it is the boot ID and the clock ticks since boot,
+ * @param start an opaque start time. On Linux it is the boot id and the clock ticks since boot,
  *     which do not change when the wall clock is adjusted.
  */
 record ProcessIdentity(long pid, String start) {

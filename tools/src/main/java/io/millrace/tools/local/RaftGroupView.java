@@ -61,7 +61,7 @@ final class RaftGroupView {
     return topic.equals(ClusterView.METADATA);
   }
 
-  /** Returns the leader's broker ID, or null if there is no leader. */
+  /** Returns the leader's broker id, or null if there is no leader. */
   Integer leaderId() {
     return leaderId;
   }

@@ -35,7 +35,7 @@ final class DumpPrinter {
   private static final String RECORD = "          %s  %s  %s  %s%s%n";
   private static final String FIELD = "  %12s  %-34s  %-22s  %s%n";
 
-  /** The decoded content of a batch, as far as the options ask for it. */
+  /** The decoded content of a batch. Only the parts selected by the options are decoded. */
   private static final class Details {
     ControlContent control;
     List<RecordView> records = List.of();

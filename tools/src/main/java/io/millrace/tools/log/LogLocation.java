@@ -34,7 +34,7 @@ final class LogLocation {
   @Option(
       names = "--broker",
       paramLabel = "N",
-      description = "With TOPIC/P, the broker whose replica to read. Default: the leader.")
+      description = "With TOPIC/P, the broker whose replica to read. Default: the leader")
   private Integer broker;
 
   /** Returns the selected path, which may not exist. */

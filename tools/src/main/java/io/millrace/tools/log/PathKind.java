@@ -43,7 +43,7 @@ enum PathKind {
             + " is not a segment (*.log), hard state file (votes.a, votes.b), replica directory or data directory");
   }
 
-  /** Returns whether no later segment exists next to this one. */
+  /** Returns whether this is the newest segment in its directory. */
   static boolean isNewestSegment(Disk disk, Path segment) throws IOException {
     List<SegmentName> names = SegmentName.listSegments(disk, segment.toAbsolutePath().getParent());
     SegmentName name = SegmentName.parse(segment);

@@ -40,7 +40,7 @@ import java.util.Objects;
 final class StorageVerifier {
   private static final int MAX_RETRIES = 3;
 
-  /** The segments that one check has read, in log order, and its findings. */
+  /** The result of one check: the segments in log order, and the problems found. */
   record Report(List<SegmentReport> segments, List<LogProblem> problems) {
 
     boolean hasErrors() {

@@ -53,7 +53,7 @@ final class VerifyCommand implements Callable<Integer> {
       names = "--rate",
       paramLabel = "SIZE",
       converter = Quantities.BytesConverter.class,
-      description = "Maximum bytes to read per second, such as 50m. Default: unlimited.")
+      description = "Maximum bytes to read per second, such as 50m. Default: unlimited")
   private long bytesPerSecond = Long.MAX_VALUE;
 
   VerifyCommand(CommandContext context) {

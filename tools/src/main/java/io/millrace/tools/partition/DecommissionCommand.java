@@ -31,17 +31,17 @@ public final class DecommissionCommand implements Callable<Integer> {
   @Mixin private ConnectOptions connect;
   @Mixin private WaitOptions wait;
 
-  @Parameters(paramLabel = "N", description = "Broker id")
+  @Parameters(paramLabel = "N", description = "Broker id.")
   private int broker;
 
   @Option(
       names = "--cancel",
-      description = "Cancel decommissioning. Moved replicas do not move back")
+      description = "Cancel decommissioning. Moved replicas do not move back.")
   private boolean cancel;
 
   @Option(
       names = "--forget",
-      description = "Remove a decommissioned and stopped broker from the cluster")
+      description = "Remove a decommissioned and stopped broker from the cluster.")
   private boolean forget;
 
   DecommissionCommand(CommandContext context) {

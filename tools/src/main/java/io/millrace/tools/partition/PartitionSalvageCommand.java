@@ -53,14 +53,14 @@ final class PartitionSalvageCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic name")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
   @Option(
       names = "--partition",
       paramLabel = "P",
       required = true,
-      description = "Partition number")
+      description = "Partition number.")
   private int partition;
 
   @Option(

@@ -30,7 +30,7 @@ final class PartitionVerifyCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic name")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
   @Option(

@@ -45,14 +45,14 @@ final class ReassignCommand implements Callable<Integer> {
   @Parameters(
       paramLabel = "TOPIC",
       arity = "0..*",
-      description = "Topics. Default with --rebalance and --cancel: all")
+      description = "Topics. Default with --rebalance and --cancel: all.")
   private List<String> topics = List.of();
 
   /** The mutually exclusive actions. */
   private static final class Task {
     @Option(
         names = "--rebalance",
-        description = "Balance replicas across brokers with as few moves as possible")
+        description = "Balance replicas across brokers with as few moves as possible.")
     private boolean rebalance;
 
     @Option(
@@ -61,15 +61,15 @@ final class ReassignCommand implements Callable<Integer> {
         split = ",",
         description =
             "Target brokers, preferred leader first. Applies to all partitions of TOPIC"
-                + " unless --partition is given")
+                + " unless --partition is given.")
     private List<Integer> brokers;
 
-    @Option(names = "--progress", description = "Show reassignments in progress")
+    @Option(names = "--progress", description = "Show reassignments in progress.")
     private boolean progress;
 
     @Option(
         names = "--cancel",
-        description = "Cancel reassignments in progress and restore the previous assignment")
+        description = "Cancel reassignments in progress and restore the previous assignment.")
     private boolean cancel;
   }
 
@@ -79,10 +79,10 @@ final class ReassignCommand implements Callable<Integer> {
   @Option(
       names = "--partition",
       paramLabel = "P",
-      description = "Partition to move; requires --brokers")
+      description = "Partition to move; requires --brokers.")
   private Integer partition;
 
-  @Option(names = "--apply", description = "Execute the plan and wait for completion")
+  @Option(names = "--apply", description = "Execute the plan and wait for completion.")
   private boolean apply;
 
   ReassignCommand(CommandContext context) {

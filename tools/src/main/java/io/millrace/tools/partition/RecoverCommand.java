@@ -55,17 +55,17 @@ final class RecoverCommand implements Callable<Integer> {
 
   /** The Raft groups to recover. */
   private static final class Subject {
-    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0")
+    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
     private String partition;
 
     @Option(
         names = "--metadata",
-        description = "The metadata group. Recover it before any partition")
+        description = "The metadata group. Recover it before any partition.")
     private boolean metadata;
 
     @Option(
         names = "--all",
-        description = "All leaderless partitions; with --seen, all data loss notices")
+        description = "All leaderless partitions; with --seen, all data loss notices.")
     private boolean all;
   }
 
@@ -82,19 +82,19 @@ final class RecoverCommand implements Callable<Integer> {
       names = "--lost",
       paramLabel = "N,...",
       split = ",",
-      description = "Permanently lost brokers. Must list every unreachable replica's broker")
+      description = "Permanently lost brokers. Must list every unreachable replica's broker.")
   private List<Integer> lost = List.of();
 
-  @Option(names = "--unsafe", description = "Perform the recovery; prompts for the cluster id")
+  @Option(names = "--unsafe", description = "Perform the recovery; prompts for the cluster id.")
   private boolean unsafe;
 
-  @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery")
+  @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery.")
   private boolean seen;
 
   @Option(
       names = "--cluster-id",
       paramLabel = "ID",
-      description = "Confirm with this cluster id instead of prompting")
+      description = "Confirm with this cluster id instead of prompting.")
   private String clusterId;
 
   RecoverCommand(CommandContext context) {
@@ -236,8 +236,8 @@ final class RecoverCommand implements Callable<Integer> {
                 "reachable",
                 "lastTerm",
                 "lastEntry",
-                "logStart",
-                "logEnd",
+                "logStartOffset",
+                "logEndOffset",
                 "chosen"));
     reports.forEach(
         (group, response) -> {

@@ -32,14 +32,14 @@ public final class ReplicaCommand {
 
     @Mixin private ConnectOptions connect;
 
-    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0")
+    @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
     private String partition;
 
     @Option(
         names = "--broker",
         paramLabel = "N",
         required = true,
-        description = "Broker that hosts the replica")
+        description = "Broker that hosts the replica.")
     private int broker;
 
     Rebuild(CommandContext context) {

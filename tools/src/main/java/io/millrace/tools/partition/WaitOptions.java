@@ -10,7 +10,7 @@ import picocli.CommandLine.Option;
 final class WaitOptions {
   private static final long POLL_MILLIS = 300;
 
-  @Option(names = "--no-wait", description = "Start the reassignment without waiting for it")
+  @Option(names = "--no-wait", description = "Start the reassignment without waiting for it.")
   private boolean noWait;
 
   @Option(

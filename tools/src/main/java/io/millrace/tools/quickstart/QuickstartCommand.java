@@ -150,7 +150,7 @@ public final class QuickstartCommand implements Callable<Integer> {
     out.write('\n');
   }
 
-  /** Sends all lines while killing and restarting a leader. Returns the killed broker's ID. */
+  /** Sends all lines while killing and restarting a leader. Returns the killed broker's id. */
   private int sendWithCrash(Workload workload, LocalCluster cluster, Admin admin, String topic)
       throws IOException, InterruptedException {
     Outcomes outcomes = workload.outcomes();

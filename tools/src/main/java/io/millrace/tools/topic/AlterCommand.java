@@ -26,7 +26,7 @@ final class AlterCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
   @Mixin private RetentionOptions retention;

@@ -36,7 +36,7 @@ final class DeleteRecordsCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
   @Option(
@@ -49,10 +49,10 @@ final class DeleteRecordsCommand implements Callable<Integer> {
     @Option(
         names = "--before",
         paramLabel = "OFFSET",
-        description = "Delete the records below this offset")
+        description = "Delete the records below this offset.")
     private Long before;
 
-    @Option(names = "--all", description = "Delete all current records")
+    @Option(names = "--all", description = "Delete all current records.")
     private boolean all;
   }
 
@@ -72,7 +72,7 @@ final class DeleteRecordsCommand implements Callable<Integer> {
       Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
       ends(client.admin(), described, timeout)
           .forEach((each, end) -> deletions.put(each, client.admin().deleteRecords(each, end)));
-      var rows = new Rows(List.of("topic", "partition", "logStart"));
+      var rows = new Rows(List.of("topic", "partition", "logStartOffset"));
       for (var deletion : deletions.entrySet()) {
         rows.add(topic, deletion.getKey().partition(), Calls.await(deletion.getValue(), timeout));
       }

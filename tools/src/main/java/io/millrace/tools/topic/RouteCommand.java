@@ -23,10 +23,10 @@ final class RouteCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
-  @Option(names = "--key", required = true, paramLabel = "KEY", description = "The key, as UTF-8")
+  @Option(names = "--key", required = true, paramLabel = "KEY", description = "The key, as UTF-8.")
   private String key;
 
   RouteCommand(CommandContext context) {

@@ -46,10 +46,10 @@ final class SizesCommand implements Callable<Integer> {
 
   @Mixin private ConnectOptions connect;
 
-  @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "Topic to show per replica")
+  @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "Topic to show per replica.")
   private String topic;
 
-  @Option(names = "--segments", description = "List every segment of the topic's replicas")
+  @Option(names = "--segments", description = "List every segment of the topic's replicas.")
   private boolean segments;
 
   SizesCommand(CommandContext context) {
@@ -164,8 +164,8 @@ final class SizesCommand implements Callable<Integer> {
                 "leads",
                 "segments",
                 "bytes",
-                "logStart",
-                "logEnd",
+                "logStartOffset",
+                "logEndOffset",
                 "directory"));
     for (BrokerReplica each : of(held, topic)) {
       ReplicaStatus status = each.status();

@@ -69,7 +69,7 @@ public final class TopicCommand {
 
   @Command(name = "create", description = "Create a topic and wait for its leaders.")
   static final class Create extends WithAdmin {
-    @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
     private String topic;
 
     @Mixin private TopicSettingsOptions settings;
@@ -106,7 +106,7 @@ public final class TopicCommand {
 
   @Command(name = "describe", description = "Show a topic's settings, durability and partitions.")
   static final class Describe extends WithAdmin {
-    @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
     private String topic;
 
     Describe(CommandContext context) {
@@ -124,7 +124,7 @@ public final class TopicCommand {
 
   @Command(name = "delete", description = "Permanently delete a topic and its records.")
   static final class Delete extends WithAdmin {
-    @Parameters(paramLabel = "TOPIC", description = "Name of the topic")
+    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
     private String topic;
 
     Delete(CommandContext context) {

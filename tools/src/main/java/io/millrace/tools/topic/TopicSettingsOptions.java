@@ -51,7 +51,7 @@ public final class TopicSettingsOptions {
   @Option(
       names = "--fsync-interval",
       paramLabel = "TIME",
-      description = "Maximum time between fsyncs with --fsync interval")
+      description = "Maximum time between fsyncs with --fsync interval.")
   private Duration fsyncInterval;
 
   @Option(

@@ -57,10 +57,10 @@ public final class WhereCommand implements Callable<Integer> {
 
   @Parameters(
       paramLabel = "TOPIC/PARTITION/OFFSET",
-      description = "The record, such as orders/0/4711")
+      description = "The record, such as orders/0/4711.")
   private String record;
 
-  @Option(names = "--group", paramLabel = "G", description = "Show only this consumer group")
+  @Option(names = "--group", paramLabel = "G", description = "Show only this consumer group.")
   private String onlyGroup;
 
   @Option(
@@ -253,7 +253,7 @@ public final class WhereCommand implements Callable<Integer> {
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("record", location.toString());
     fields.put("inLog", read != null);
-    fields.put("logStart", start);
+    fields.put("logStartOffset", start);
     fields.put("highWatermark", end);
     fields.put("key", read == null ? null : text(read.key()));
     fields.put("timestamp", read == null ? null : time(read.timestampMillis()));

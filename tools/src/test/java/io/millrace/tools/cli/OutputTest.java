@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 
 class OutputTest {
   private static final Rows ROWS =
-      new Rows(List.of("topic", "logEnd", "replicas", "note"))
+      new Rows(List.of("topic", "maxLag", "replicas", "note"))
           .add("a", 7L, List.of(1, 2, 3), null)
           .add("longer", 12_345L, List.of(1), "x y");
 
@@ -30,7 +30,7 @@ class OutputTest {
     assertThat(out.toString())
         .isEqualTo(
             """
-            TOPIC   LOG END  REPLICAS  NOTE
+            TOPIC   MAX LAG  REPLICAS  NOTE
             a             7  1,2,3     -
             longer    12345  1         x y
             """);
@@ -63,8 +63,8 @@ class OutputTest {
         .isEqualTo(
             JsonParser.parseString(
                 """
-                [{"topic":"a","logEnd":7,"replicas":[1,2,3],"note":null},
-                 {"topic":"longer","logEnd":12345,"replicas":[1],"note":"x y"}]
+                [{"topic":"a","maxLag":7,"replicas":[1,2,3],"note":null},
+                 {"topic":"longer","maxLag":12345,"replicas":[1],"note":"x y"}]
                 """));
   }
 

@@ -39,10 +39,10 @@ class WaitOptionsTest {
 
   @Test
   void waitsUntilNoWorkRemains() throws InterruptedException {
-    Iterator<String> looks = List.of("2 partitions move", "").iterator();
+    Iterator<String> polls = List.of("2 partitions move", "").iterator();
 
-    assertThat(parsed().await(looks::next, PROGRESS)).isTrue();
-    assertThat(looks.hasNext()).isFalse();
+    assertThat(parsed().await(polls::next, PROGRESS)).isTrue();
+    assertThat(polls.hasNext()).isFalse();
   }
 
   @Test

@@ -98,11 +98,11 @@ class LeaderBalancePlannerProperties {
       apply(led, next.get());
       next = LeaderBalancePlanner.decide(led);
     }
-    int most =
+    int maximum =
         IntStream.rangeClosed(1, 3).map(b -> counts(led).getOrDefault(b, 0)).max().getAsInt();
-    int least =
+    int minimum =
         IntStream.rangeClosed(1, 3).map(b -> counts(led).getOrDefault(b, 0)).min().getAsInt();
-    assertThat(most - least).isLessThanOrEqualTo(1);
+    assertThat(maximum - minimum).isLessThanOrEqualTo(1);
   }
 
   @Example

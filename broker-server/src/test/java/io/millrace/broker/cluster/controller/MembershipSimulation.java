@@ -170,7 +170,7 @@ final class MembershipSimulation {
 
     @Override
     public void forceSingleVoter(RaftGroupId key, RaftMember self) {
-      throw new AssertionError("nobody accepted a loss");
+      throw new AssertionError("unexpected unsafe recovery");
     }
 
     @Override

@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Runs {@link MembershipSimulation}; a seed that failed once stays here by name. */
+/** Runs {@link MembershipSimulation} with many seeds, including those that once failed. */
 @Timeout(60)
 class MembershipSimulationTest {
 

@@ -97,7 +97,7 @@ class ReassignmentPlannerProperties {
     }
   }
 
-  /** The move is over. */
+  /** Completes a reassignment. */
   private static void finish(FakeMetadata metadata, RaftGroupId key) {
     metadata.commit(MetadataCommands.claimChanges(2, Map.of(key, 1L)));
     metadata.commit(

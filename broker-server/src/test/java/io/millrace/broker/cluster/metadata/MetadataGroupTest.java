@@ -44,7 +44,7 @@ class MetadataGroupTest {
     MetadataGroup restored = new MetadataGroup();
     restored.restore(image, 9, 2);
     assertThat(restored.state()).isEqualTo(group.state());
-    // Clients compare this index over brokers: it is the command's, not the checkpoint's.
+    // Clients compare this index across brokers, so it must not depend on checkpoint timing.
     assertThat(restored.state().index()).isEqualTo(4);
     assertThat(restored.checkpoint()).isEqualTo(image);
   }

@@ -84,7 +84,7 @@ class MetadataStateProperties {
     MetadataState two = MetadataState.EMPTY;
     long index = 0;
     for (MetadataCommand command : all) {
-      index += 1 + (index % 3); // entries of other kinds stand in between
+      index += 1 + (index % 3); // leave gaps for other entry types
       MetadataState.Step first = one.apply(index, command);
       MetadataState.Step second = two.apply(index, command);
       assertThat(first.result()).isEqualTo(second.result());

@@ -43,7 +43,7 @@ class ReassignmentTransitionsTest {
   private void commit(MetadataCommand command) {
     MetadataResult result = metadata.commit(command);
     assertThat(MetadataResults.isDone(result)).as(result.getErrorText()).isTrue();
-    // The image holds all of it.
+    // The state must survive a checkpoint.
     assertThat(MetadataState.ofImage(metadata.truth().image())).isEqualTo(metadata.truth());
   }
 
@@ -243,7 +243,7 @@ class ReassignmentTransitionsTest {
     assertThat(orders().changeTerm()).isEqualTo(9);
   }
 
-  /** It leads already when the entry is committed, and may have claimed its term before. */
+  /** The survivor is already the leader when the entry commits, and may have claimed its term. */
   @Test
   void metadataRecoveryDoesNotResetTwice() {
     commit(MetadataCommands.claimChanges(2, Map.of(RaftGroupId.METADATA, 9L)));

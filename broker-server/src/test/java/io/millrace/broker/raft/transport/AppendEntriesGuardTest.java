@@ -126,7 +126,7 @@ class AppendEntriesGuardTest {
     assertThat(guard.validate(request)).contains("claims 100 bytes, 99 are left");
   }
 
-  /** As the decoder makes it, the data can be any part of a larger array. */
+  /** Decoded data can be a slice of a larger array. */
   @Test
   void detectsRecordBatches() {
     ByteBuffer control = ControlBatch.encode(ControlType.NO_OP.code(), new byte[] {1, 2, 3});

@@ -123,7 +123,7 @@ class HeartbeatSenderTest {
             .build());
   }
 
-  /** A response frame as the decoder makes it. */
+  /** Builds a decoded response frame. */
   private static Frame response(int type, List<HeartbeatBatch.Item> replies) {
     EmbeddedChannel channel = new EmbeddedChannel(new FrameDecoder(() -> 1 << 20));
     ByteBuf payload = HeartbeatBatch.encode(UnpooledByteBufAllocator.DEFAULT, replies);
@@ -377,7 +377,7 @@ class HeartbeatSenderTest {
       thread.join();
     }
     await().until(() -> callbacks.stream().noneMatch(c -> c.ends.isEmpty()));
-    // Whatever is still to come must change nothing.
+    // Later responses must have no effect.
     await().until(() -> clock.getQueue().isEmpty() && clock.getActiveCount() == 0);
     for (int i = 0; i < callbacks.size(); i++) {
       assertThat(callbacks.get(i).ends)

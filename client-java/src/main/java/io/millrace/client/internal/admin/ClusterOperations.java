@@ -92,7 +92,7 @@ public final class ClusterOperations {
     return context.callbacks().deliver(groups);
   }
 
-  /** Has a broker read its replica and return digests for comparison with other replicas. */
+  /** Asks a broker to read its replica and return digests for comparison with other replicas. */
   public CompletableFuture<PartitionDigestsResponse> digests(
       int brokerId, PartitionDigestsRequest request) {
     return toBroker(

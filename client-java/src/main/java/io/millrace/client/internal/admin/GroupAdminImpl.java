@@ -232,8 +232,9 @@ final class GroupAdminImpl implements GroupAdmin {
   }
 
   /**
-   * Has the coordinator block joins, does the work under the fence epoch that it returns, and
-   * releases the hold, even if the work failed. A tenth of the timeout is reserved for the release.
+   * Blocks joins at the coordinator, and runs the work with the fence epoch that the coordinator
+   * returns. Joins are unblocked afterwards, even if the work failed. A tenth of the timeout is
+   * reserved for the release.
    */
   private <R extends Message, T> CompletableFuture<T> whileHeld(
       Api<R> api,
@@ -254,7 +255,8 @@ final class GroupAdminImpl implements GroupAdmin {
                 fence -> requests.toCoordinator(api, deadline, ctx -> release.apply(fence, ctx)))
             .exceptionally(
                 failure -> {
-                  LOG.debug("{} released no hold; any hold expires by itself", api.kind(), failure);
+                  LOG.debug(
+                      "{} failed to unblock joins; the block will expire", api.kind(), failure);
                   return null;
                 });
     return context.callbacks().deliver(released.thenCompose(done -> result));

@@ -23,8 +23,8 @@ import java.util.function.Predicate;
  *     +-resume- PAUSED &lt;--pause
  * </pre>
  *
- * <p>After each record, a key goes to the back of its partition's line in a {@link FairQueue}, so a
- * long queue cannot starve other keys. Not thread-safe.
+ * <p>After each record, a key goes to the back of its partition's queue in a {@link FairQueue}, so
+ * a long queue cannot starve other keys. Not thread-safe.
  *
  * @param <T> the type of the queued items
  */
@@ -46,7 +46,7 @@ final class KeyQueues<T> {
     private long dueNanos;
     private long sequence;
 
-    /** The partition in whose line this queue last stood. */
+    /** The partition under which this queue was last scheduled. */
     private Object partition;
 
     private KeyQueue(OrderingKey key) {

@@ -78,7 +78,7 @@ final class Cursor {
   /** True unless the last response reached the end of the log. */
   boolean mayHaveBacklog;
 
-  /** Values of {@link FetchState#nextTurn}, by which partitions take turns. */
+  /** Sequence numbers from {@link FetchState#nextTurn}, used to serve partitions round-robin. */
   long lastFetchTurn;
 
   long lastDeliveryTurn;

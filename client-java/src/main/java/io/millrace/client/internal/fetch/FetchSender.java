@@ -128,7 +128,7 @@ final class FetchSender {
         .send(address, fetch.broker(), Api.FETCH, request, null, timeout, callback);
   }
 
-  /** Sets the timer for anything that the partition waits for. */
+  /** Schedules a wakeup for the partition's next deadline. */
   private void checkPartition(Cursor cursor, ClusterView view, long now) {
     if (cursor.failure != null) {
       return;

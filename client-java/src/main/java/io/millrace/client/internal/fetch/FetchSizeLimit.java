@@ -14,7 +14,10 @@ final class FetchSizeLimit {
 
   private static final int MIN_BYTES = 64 << 10;
 
-  /** The limit for records that one pause has dropped and the next pause may drop again. */
+  /**
+   * The limit when refetching records evicted from a paused partition. It is small because another
+   * pause may evict them again.
+   */
   private static final int REFETCH_BYTES = 256 << 10;
 
   private final int maxBytes;

@@ -97,7 +97,7 @@ public final class AssignedPartition {
   long reportedRecordsLost;
   boolean paused;
 
-  /** Whether intake has stopped because a commit could not describe another gap. */
+  /** Whether intake has stopped because the commit's limit on processed ranges is reached. */
   boolean gapLimitReached;
 
   /** Whether records of another group were skipped since the last check. */

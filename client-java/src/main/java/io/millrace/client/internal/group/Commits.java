@@ -181,7 +181,8 @@ final class Commits {
     }
 
     /**
-     * After a seek, the outcome must still be resolved so that this commit cannot undo the seek.
+     * A commit in flight must finish even after a seek. Otherwise it could arrive late and undo the
+     * seek.
      */
     @Override
     protected boolean isWanted() {

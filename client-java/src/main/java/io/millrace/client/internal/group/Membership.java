@@ -18,7 +18,7 @@ import java.util.Map;
  */
 final class Membership {
 
-  /** Identifies a partition by topic ID, which changes when a topic is recreated. */
+  /** Identifies a partition by topic id, which changes when a topic is recreated. */
   record PartitionId(ByteString topicId, int partition) {}
 
   /**

@@ -293,7 +293,7 @@ public final class RequestDriver {
       return;
     }
     LOG.debug("Retrying {}: {}", call.description, error.getMessage());
-    // An attempt that the deadline interrupted explains less than the one before it.
+    // If the deadline interrupted this attempt, the previous error is more informative.
     if (call.lastError == null || call.deadline.remainingMillis() > 1) {
       call.lastError = error;
     }
