@@ -43,7 +43,8 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
             .perBrokerSetting("listen", id -> addresses.get(id - 1))
             .setting("cluster.brokers", String.join(",", members.toList()))
             .setting("raft.election.timeout.millis", 1000)
-            .setting("checkpoint.interval.millis", 5000)
+            // Frequent checkpoints race with faults, and rare ones make restarts replay old state.
+            .setting("checkpoint.interval.millis", seed % 2 == 0 ? 5_000 : 60_000)
             .setting("segment.delete.delay.millis", 2000)
             .start();
   }

@@ -66,14 +66,18 @@ public final class LeaderTransfers implements AutoCloseable {
     if (!replicas.isDiskHung()) {
       return;
     }
-    Replica metadata = replicas.running(MetadataGroup.NAME);
-    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, false);
-    if (to != null) {
-      metadata.transferLeadership(to);
-    }
+    transferMetadata(false);
     int led = beginTransfers(false).size();
     if (led > 0) {
       LOG.warn("The disk is hung; transferring leadership of {} partitions", led);
+    }
+  }
+
+  private void transferMetadata(boolean canVote) {
+    Replica metadata = replicas.running(MetadataGroup.NAME);
+    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, canVote);
+    if (to != null) {
+      metadata.transferLeadership(to);
     }
   }
 
@@ -122,8 +126,9 @@ public final class LeaderTransfers implements AutoCloseable {
         .whenComplete((result, failure) -> FatalErrorHandler.reportIfError(failure));
   }
 
-  /** Starts transferring all partition leaderships. Used for fault injection. */
+  /** Starts transferring the metadata and partition leaderships. Used for fault injection. */
   public void transferAllInBackground() {
+    worker.execute(() -> transferMetadata(true));
     worker.execute(() -> beginTransfers(true));
   }
 
