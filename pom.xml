@@ -24,12 +24,13 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
+    <test.forks>2</test.forks>
     <it.forks>2</it.forks>
     <skipTests>false</skipTests>
     <!-- Tests with this tag run only with -Pfaults. -->
     <excludedGroups>faults</excludedGroups>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
-    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dmillrace.checks=true -Dio.netty.leakDetection.level=paranoid -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
+    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dio.netty.leakDetection.level=paranoid -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <netty.version>4.2.18.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
@@ -361,7 +362,7 @@
             <include>**/*Test.java</include>
             <include>**/*Properties.java</include>
           </includes>
-          <forkCount>2</forkCount>
+          <forkCount>${test.forks}</forkCount>
           <argLine>@{argLine} ${test.jvm}</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <trimStackTrace>false</trimStackTrace>

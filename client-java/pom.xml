@@ -9,6 +9,11 @@
   <artifactId>millrace-client-core</artifactId>
   <description>The Java client before relocation. Applications depend on millrace-client.</description>
 
+  <properties>
+    <!-- These tests mostly wait for timeouts. -->
+    <test.forks>4</test.forks>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

@@ -283,6 +283,7 @@ public final class MillraceClient implements AutoCloseable {
   /** Drops all connections without leaving any group, so that tests can simulate a crash. */
   void abandon() {
     context.connections().close();
+    context.requests().close();
   }
 
   /** Visible for tests. */

@@ -110,11 +110,11 @@ class BenchIT {
     assertThat(broker.get("heapMib").getAsDouble()).isPositive();
     assertThat(broker.get("waitsPerSecond").getAsDouble()).isPositive();
     assertThat(json.getAsJsonArray("idleRequests").toString()).contains("\"RAFT\"");
-    assertThat(json.get("killedLed").getAsInt()).isPositive();
+    assertThat(json.get("affectedPartitions").getAsInt()).isPositive();
 
-    assertThat(json.get("ledAgainMaxMillis").getAsDouble()).isPositive();
+    assertThat(json.get("failoverMaxMillis").getAsDouble()).isPositive();
     assertThat(json.get("ackedOnEachAfterKillMillis").getAsDouble())
-        .isGreaterThan(json.get("ledAgainMaxMillis").getAsDouble());
+        .isGreaterThan(json.get("failoverMaxMillis").getAsDouble());
     cluster.awaitHealthy();
     assertThat(cluster.succeed("topic", "list", "--output", "plain").out())
         .doesNotContain("bench-partitions");

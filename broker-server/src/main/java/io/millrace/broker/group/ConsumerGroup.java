@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
-import io.millrace.broker.cluster.metadata.group.RemoveGroup;
+import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;

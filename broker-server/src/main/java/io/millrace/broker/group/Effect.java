@@ -1,8 +1,8 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.group.RemoveGroup;
-import io.millrace.broker.cluster.metadata.group.UpdateGroup;
+import io.millrace.broker.cluster.metadata.message.RemoveGroup;
+import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 
 /** An action that the coordinator asks its runtime to perform. */
 public sealed interface Effect {

@@ -3,7 +3,7 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.cluster.metadata.group.UpdateGroup;
+import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.ClaimCommand;

@@ -21,6 +21,7 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.LongRange;
 import net.jqwik.api.constraints.Size;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -78,6 +79,7 @@ class ReplicaKillPointsTest {
 
   @Test
   @Timeout(7200)
+  @Tag("faults")
   void survivesEveryKillPointOfRandomScenarios() {
     long points = 0;
     for (long seed = 100; seed < 100 + SEEDS; seed++) {

@@ -202,7 +202,7 @@ final class PartitionsBench implements Callable<Integer> {
     int metadataLeader = Calls.await(admin.describeCluster(), limit).metadataLeader();
     fields.put("killedBroker", victim);
     fields.put("killedMetadataLeader", metadataLeader == victim);
-    fields.put("killedLed", affected.size());
+    fields.put("affectedPartitions", affected.size());
     Stopwatch sinceRestart;
     try (var survivors =
         ConnectOptions.connect(cluster.file().without(victim).addresses(), limit)) {
@@ -210,10 +210,10 @@ final class PartitionsBench implements Callable<Integer> {
       var sinceKill = Stopwatch.start();
       cluster.broker(victim).kill();
       Distribution elections = awaitLeaders(survivors.admin(), affected, victim, sinceKill);
-      fields.put("ledAgainMinMillis", elections.min());
-      fields.put("ledAgainMedianMillis", elections.median());
-      fields.put("ledAgainP90Millis", elections.p90());
-      fields.put("ledAgainMaxMillis", elections.max());
+      fields.put("failoverMinMillis", elections.min());
+      fields.put("failoverMedianMillis", elections.median());
+      fields.put("failoverP90Millis", elections.p90());
+      fields.put("failoverMaxMillis", elections.max());
       fields.put("ackedOnEachAfterKillMillis", sendToEach(producer, leaders.keySet(), sinceKill));
     } finally {
       sinceRestart = Stopwatch.start();

@@ -84,7 +84,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("topic", topic);
       fields.put("redriven", result.sent());
-      fields.put("cameBack", result.returned());
+      fields.put("faifailover", result.returned());
       fields.put("stopped", result.stopped());
       List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client, result);
       fields.put("groupsWithoutMembers", emptyGroups);

@@ -169,7 +169,13 @@ public final class GroupCommand {
       var rows =
           new Rows(
               List.of(
-                  "member", "instance", "client", "host", "silentMillis", "assigned", "pending"));
+                  "member",
+                  "instance",
+                  "client",
+                  "host",
+                  "heartbeatAgeMillis",
+                  "assigned",
+                  "pending"));
       for (GroupMemberInfo member : members) {
         rows.add(
             member.getMember(),
@@ -214,7 +220,7 @@ public final class GroupCommand {
                   "committed",
                   "processedAbove",
                   "logStartOffset",
-                  "logEndOffset",
+                  "highWatermark",
                   "lagRecords",
                   "lagMillis",
                   "recordsLost",

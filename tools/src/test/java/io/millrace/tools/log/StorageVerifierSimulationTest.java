@@ -6,6 +6,7 @@ import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogScript;
 import java.io.IOException;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * Checks that the verifier has no false positives. After a crash, a stale index may cause a
  * warning.
  */
+@Tag("faults")
 class StorageVerifierSimulationTest {
 
   private static final int SEEDS = Integer.getInteger("millrace.verifierSeeds", 40);

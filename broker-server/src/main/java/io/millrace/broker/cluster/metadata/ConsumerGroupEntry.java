@@ -1,10 +1,10 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.cluster.metadata.group.GroupStateImage;
-import io.millrace.broker.cluster.metadata.group.GroupTopicImage;
-import io.millrace.broker.cluster.metadata.group.MemberImage;
-import io.millrace.broker.cluster.metadata.group.SubscriptionImage;
-import io.millrace.broker.cluster.metadata.group.UpdateGroup;
+import io.millrace.broker.cluster.metadata.message.GroupStateImage;
+import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
+import io.millrace.broker.cluster.metadata.message.MemberImage;
+import io.millrace.broker.cluster.metadata.message.SubscriptionImage;
+import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.partition.PartitionId;
 import java.util.Collections;
 import java.util.List;

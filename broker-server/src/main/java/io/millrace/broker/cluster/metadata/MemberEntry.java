@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.cluster.metadata.group.MemberImage;
-import io.millrace.broker.cluster.metadata.group.OwnedTopicImage;
+import io.millrace.broker.cluster.metadata.message.MemberImage;
+import io.millrace.broker.cluster.metadata.message.OwnedTopicImage;
 import io.millrace.broker.partition.PartitionId;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.cluster.metadata.group.SubscriptionImage;
+import io.millrace.broker.cluster.metadata.message.SubscriptionImage;
 import java.util.List;
 import java.util.stream.Stream;
 

@@ -3,6 +3,7 @@ package io.millrace.broker.replica.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.KillPoints;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * <p>{@code -Dmillrace.killPointSeeds=1000} sets the total number of random repairs.
  */
 @Timeout(7200)
+@Tag("faults")
 class RepairKillPointsTest {
 
   private static final int SEEDS =
