@@ -58,7 +58,7 @@ class FullDiskIT {
   private int extra;
 
   /** Records with an unknown outcome, sent while waiting for a rejection. */
-  private int perhaps;
+  private int unknown;
 
   @BeforeEach
   void start() throws Exception {
@@ -173,7 +173,7 @@ class FullDiskIT {
     disks.get(follower).lose(FOREIGN);
     fill(disks.get(follower));
     assertThat(produce(TOPIC, 1000)).isEqualTo(1000);
-    assertThat(moveLeader(follower).reason()).contains("is behind");
+    assertThat(moveLeader(follower).reason()).contains("is lagging");
     disks.get(follower).lose(FOREIGN);
     cluster.await(
         "catching up",
@@ -345,7 +345,7 @@ class FullDiskIT {
       if (rejected.getCause() instanceof MillraceException failure
           && failure.outcome() == Outcome.UNKNOWN) {
         // The record is in the leader's log and commits once followers have space.
-        perhaps++;
+        unknown++;
       }
       return String.valueOf(rejected.getMessage()).contains("nearly full");
     } catch (Exception e) {
@@ -356,7 +356,7 @@ class FullDiskIT {
   /** Acknowledged records, those that {@link #rejectedWithDiskFull} sent, and no others. */
   private void assertStored(int acknowledged, long stored) {
     assertThat(stored)
-        .isBetween((long) acknowledged + extra, (long) acknowledged + extra + perhaps);
+        .isBetween((long) acknowledged + extra, (long) acknowledged + extra + unknown);
   }
 
   /** A failed write stops its replica for a few seconds. */
