@@ -10,14 +10,27 @@
   <description>Builds the example applications as separate projects against the published jars.</description>
   <packaging>pom</packaging>
 
+  <!-- Within the reactor, a shaded jar still lists the dependencies that it contains. -->
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-client</artifactId>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-test</artifactId>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
   </dependencies>
 
