@@ -36,6 +36,13 @@ public interface Connection {
    */
   Runnable onClose(Runnable action);
 
+  /**
+   * Enforces the wait that a THROTTLED response asks for, if the client is at its limit of
+   * in-flight requests. The waits add up, and no request is read meanwhile (compare KIP-219). Call
+   * it before responding, on any thread.
+   */
+  void throttle(int millis);
+
   /** The handshake state. */
   enum Role {
     /** Only HELLO and PEER_HELLO are allowed. */

@@ -45,6 +45,9 @@ public final class FetchHandler implements RequestHandler {
             request.header(FetchRequest.parser()),
             (response, data) -> {
               responded.complete(null);
+              if (response.getContext().getThrottleMillis() > 0) {
+                request.connection().throttle(THROTTLE_MILLIS);
+              }
               responder.respond(response, data.slices(), data::release);
             });
     Runnable removeCloseListener = request.connection().onClose(cancel);

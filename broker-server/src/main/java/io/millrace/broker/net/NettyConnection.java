@@ -20,7 +20,8 @@ import java.util.concurrent.TimeUnit;
  * An accepted connection: its handshake state, backpressure and timeouts.
  *
  * <p>The socket is not read while any pause reason applies: too many in-flight requests, too many
- * unsent response bytes, no memory for the current frame, or a move to the peer event loops.
+ * unsent response bytes, no memory for the current frame, throttling, or a move to the peer event
+ * loops.
  *
  * <p>Methods run on the channel's event loop unless noted otherwise.
  */
@@ -31,6 +32,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   static final int REQUESTS = 2;
   static final int FRAME_BUDGET = 4;
   static final int MOVING = 8;
+  static final int THROTTLED = 16;
 
   /** How long to discard input after the final response. Unread input would cause a TCP reset. */
   private static final int LINGER_MILLIS = 1_000;
@@ -57,6 +59,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private volatile int inFlightRequests;
   private Set<Runnable> closeActions = new HashSet<>();
   private PeerTranscript challenge;
+  private long throttleMillis;
 
   /** Creates a connection. If {@code overLimit} is set, only a broker may use it. */
   NettyConnection(
@@ -277,6 +280,29 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
         received.begin(System.nanoTime());
         channel.config().setAutoRead(true);
       }
+    }
+  }
+
+  @Override
+  public void throttle(int millis) {
+    runOnEventLoop(
+        () -> {
+          if ((pauseReasons & (REQUESTS | THROTTLED)) != 0) {
+            throttleMillis += millis;
+            if ((pauseReasons & THROTTLED) == 0) {
+              pause(THROTTLED);
+              waitOutThrottle();
+            }
+          }
+        });
+  }
+
+  private void waitOutThrottle() {
+    if (throttleMillis == 0) {
+      resume(THROTTLED);
+    } else {
+      channel.eventLoop().schedule(this::waitOutThrottle, throttleMillis, TimeUnit.MILLISECONDS);
+      throttleMillis = 0;
     }
   }
 

@@ -119,7 +119,6 @@ final class ResponseWriter {
     boolean wrote = false;
     for (OutboundResponse next = queue.poll(); next != null; next = queue.poll()) {
       write(next);
-      listener.responseSent();
       wrote = true;
     }
     if (wrote) {
@@ -209,6 +208,7 @@ final class ResponseWriter {
       return;
     }
     counters.bytesOut.add(response.bytes());
+    listener.responseSent();
     if (response.closeReasonOrNull() != null) {
       listener.closeAfterLast(response.closeReasonOrNull());
     }

@@ -15,6 +15,9 @@ final class FakeConnection implements Connection {
   PeerTranscript challenge;
 
   @Override
+  public void throttle(int millis) {}
+
+  @Override
   public String remote() {
     return "10.0.0.1:99";
   }

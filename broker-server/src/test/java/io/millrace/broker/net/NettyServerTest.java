@@ -50,6 +50,7 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
@@ -590,6 +591,57 @@ class NettyServerTest {
     }
     assertThat(calls).hasValue(requests);
     await().until(() -> gauge("network.out.bytes") == 0);
+  }
+
+  /** Small responses take far more heap than their size suggests, so their count is limited too. */
+  @Test
+  void unsentResponsesCountAsInFlight() throws IOException {
+    AtomicInteger calls = new AtomicInteger();
+    handle(
+        ApiKind.FETCH,
+        (request, responder) -> {
+          int bytes = calls.incrementAndGet() <= 64 ? 256 << 10 : 1;
+          responder.respond(
+              FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(bytes));
+        });
+    start(config(10, 64 << 20, 64 << 20, 64 << 20, 100));
+    try (RawClient slow = new RawClient(address, 16 << 10)) {
+      slow.hello();
+      for (int i = 0; i < 500; i++) {
+        slow.send(ApiKind.FETCH, i, FetchRequest.getDefaultInstance());
+      }
+      await().during(Duration.ofMillis(200)).until(() -> calls.get() >= 100 && calls.get() <= 164);
+      for (int i = 0; i < 500; i++) {
+        assertThat(slow.read().correlation()).isEqualTo(i);
+      }
+    }
+  }
+
+  @Test
+  void throttlePausesOnlyAClientAtItsInFlightLimit() throws IOException {
+    handle(
+        ApiKind.FETCH,
+        (request, responder) -> {
+          request.connection().throttle(request.frame().correlation());
+          respondEmpty(request, responder);
+        });
+    start(config(10, 64 << 20, 64 << 20, 4 << 20, 2));
+    try (RawClient client = connect()) {
+      for (int i = 0; i < 2; i++) {
+        client.send(ApiKind.FETCH, 3_600_000, FetchRequest.getDefaultInstance());
+        client.read();
+      }
+
+      byte[] frame =
+          RawClient.frame(ApiKind.FETCH, 150, FetchRequest.getDefaultInstance(), new byte[0]);
+      long start = System.nanoTime();
+      client.write(ByteBuffer.allocate(3 * frame.length).put(frame).put(frame).put(frame).array());
+      for (int i = 0; i < 3; i++) {
+        client.read();
+      }
+      assertThat(Duration.ofNanos(System.nanoTime() - start))
+          .isGreaterThanOrEqualTo(Duration.ofMillis(300));
+    }
   }
 
   @Test
