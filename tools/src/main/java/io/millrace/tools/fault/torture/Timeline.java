@@ -32,7 +32,8 @@ final class Timeline {
   static String svg(double seconds, List<History.Operation> sends, List<History.Band> faults) {
     var timeline = new Timeline(seconds);
     timeline.add(
-        "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 1000 500' font-family='sans-serif' font-size='11'><rect width='1000' height='500' fill='white'/>");
+        "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 1000 500'"
+            + " font-family='sans-serif' font-size='11'><rect width='1000' height='500' fill='white'/>");
     faults.forEach(timeline::drawFault);
     timeline.drawLatency(sends);
     timeline.drawThroughput(sends);

@@ -30,7 +30,8 @@ import picocli.CommandLine.Option;
     name = "torture",
     description = {
       "Run random faults against a new cluster and check its guarantees.",
-      "Keeps the brokers' files and the history in a new directory under --home. Exits with 1 if a guarantee was violated."
+      "Keeps the brokers' files and the history in a new directory under --home."
+          + " Exits with 1 if a guarantee was violated."
     })
 public final class TortureCommand implements Callable<Integer> {
 
