@@ -43,7 +43,7 @@ public final class ClusterMetadata implements MetadataService {
 
   private static final String NOT_APPLIED = "this broker has not applied the change yet";
 
-private final MetadataGroup group;
+  private final MetadataGroup group;
   private final LeaderDirectory leaders;
   private final Scheduler scheduler;
   private final Supplier<UUID> topicIds;
@@ -156,7 +156,8 @@ private final MetadataGroup group;
       long led = total - leaderless(id);
       if (led < total) {
         response.setContext(
-            inProgress(name, "created", "only " + led + " of " + total + " partitions have a leader"));
+            inProgress(
+                name, "created", "only " + led + " of " + total + " partitions have a leader"));
       }
       response.setTopic(describer.describe(topic));
     }
@@ -180,7 +181,11 @@ private final MetadataGroup group;
   private AlterTopicResponse alterResponse(String name, MetadataResult result) {
     var response = AlterTopicResponse.newBuilder().setContext(context(result));
     if (MetadataResults.isDone(result)) {
-      MetadataState state = state(); TopicEntry topic = state.topic(name); if (state.index() < result.getIndex()) { response.setContext(inProgress(name, "changed", NOT_APPLIED)); } else if (topic == null) {
+      MetadataState state = state();
+      TopicEntry topic = state.topic(name);
+      if (state.index() < result.getIndex()) {
+        response.setContext(inProgress(name, "changed", NOT_APPLIED));
+      } else if (topic == null) {
         response.setContext(
             context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was changed and then deleted"));
       } else {
@@ -244,7 +249,10 @@ private final MetadataGroup group;
   }
 
   /** Includes the command's index even if this broker lags, so that the client reads its write. */
-private ResponseContext context(MetadataResult result) { return context(MetadataResults.code(result), result.getErrorText()).toBuilder().setMetadataIndex(Math.max(state().index(), result.getIndex())).build();
+  private ResponseContext context(MetadataResult result) {
+    return context(MetadataResults.code(result), result.getErrorText()).toBuilder()
+        .setMetadataIndex(Math.max(state().index(), result.getIndex()))
+        .build();
   }
 
   private ResponseContext context(ErrorCode code, String text) {

@@ -101,13 +101,10 @@ final class Sequencer {
   }
 
   private PartitionError validate(ByteBuffer batch) {
-// The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
-long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
+    // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
+    long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
     try {
-      BatchValidator.validate(
-          batch,
-          settings.maxBatchBytes(),
-          BatchValidator.Limits.at(now));
+      BatchValidator.validate(batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now));
       return null;
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());

@@ -442,22 +442,32 @@ class ClusterMetadataTest {
     assertThat(cluster.node(3).group.state().topic("orders")).isNull();
   }
 
-  @Test void deleteOnALaggingBrokerReturnsAnIndexThatIncludesIt() {
-FakeCluster cluster = FakeCluster.started(3); created(cluster, "orders", 1); cluster.node(3).lagging = true;
-var future = cluster.node(3).metadata.deleteTopic(delete("orders"));
-cluster.scheduler.advance(10_000);
-assertThat(future.join().getContext().hasError()).isFalse();
-assertThat(future.join().getContext().getMetadataIndex()).isEqualTo(cluster.node(1).group.state().index()); }
+  @Test
+  void deleteOnALaggingBrokerReturnsAnIndexThatIncludesIt() {
+    FakeCluster cluster = FakeCluster.started(3);
+    created(cluster, "orders", 1);
+    cluster.node(3).lagging = true;
+    var future = cluster.node(3).metadata.deleteTopic(delete("orders"));
+    cluster.scheduler.advance(10_000);
+    assertThat(future.join().getContext().hasError()).isFalse();
+    assertThat(future.join().getContext().getMetadataIndex())
+        .isEqualTo(cluster.node(1).group.state().index());
+  }
 
-@Test void alterOnALaggingBrokerDoesNotReturnTheOldSettings() {
-FakeCluster cluster = FakeCluster.started(3); created(cluster, "orders", 1); cluster.node(3).lagging = true;
-var alter = AlterTopicRequest.newBuilder().setName("orders");
-alter.getContextBuilder().setDeadlineMillis(10_000); alter.getChangesBuilder().setRetentionMillis(60_000);
-var future = cluster.node(3).metadata.alterTopic(alter.build());
-cluster.scheduler.advance(10_000);
-assertError(future.join().getContext().getError(), ErrorCode.IN_PROGRESS, "was changed"); }
+  @Test
+  void alterOnALaggingBrokerDoesNotReturnTheOldSettings() {
+    FakeCluster cluster = FakeCluster.started(3);
+    created(cluster, "orders", 1);
+    cluster.node(3).lagging = true;
+    var alter = AlterTopicRequest.newBuilder().setName("orders");
+    alter.getContextBuilder().setDeadlineMillis(10_000);
+    alter.getChangesBuilder().setRetentionMillis(60_000);
+    var future = cluster.node(3).metadata.alterTopic(alter.build());
+    cluster.scheduler.advance(10_000);
+    assertError(future.join().getContext().getError(), ErrorCode.IN_PROGRESS, "was changed");
+  }
 
-@Test
+  @Test
   void createDeleteCreateGivesAnotherId() {
     FakeCluster cluster = FakeCluster.started(3);
     List<UUID> ids = new ArrayList<>();

@@ -1,6 +1,5 @@
 package io.millrace.broker.partition;
 
-import java.time.Duration;
 import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -13,6 +12,7 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -521,13 +521,18 @@ class SequencerTest {
     assertThat(fixture.state.logTime()).isEqualTo(TestClock.START + 1000);
   }
 
-  @Test void leaderWhoseClockIsWeeksBehindAcceptsCurrentTimestamps() {
-fixture.clock.step(-Duration.ofDays(30).toMillis());
-fixture.clock.cluster.updatePeer(2, TestClock.START); fixture.clock.cluster.updatePeer(3, TestClock.START);
-fixture.raft.lead(1); var sent = send(batch(PRODUCER, 0, 1)); fixture.raft.commitAll();
-assertThat(code(sent)).isEqualTo(ErrorCode.NONE); }
+  @Test
+  void leaderWhoseClockIsWeeksBehindAcceptsCurrentTimestamps() {
+    fixture.clock.step(-Duration.ofDays(30).toMillis());
+    fixture.clock.cluster.updatePeer(2, TestClock.START);
+    fixture.clock.cluster.updatePeer(3, TestClock.START);
+    fixture.raft.lead(1);
+    var sent = send(batch(PRODUCER, 0, 1));
+    fixture.raft.commitAll();
+    assertThat(code(sent)).isEqualTo(ErrorCode.NONE);
+  }
 
-@Test
+  @Test
   void aTimeEntryThatWasLostIsProposedAgain() throws Exception {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
