@@ -153,14 +153,15 @@ public final class QuickstartCommand implements Callable<Integer> {
   /** Sends all lines while killing and restarting a leader. Returns the killed broker's id. */
   private int sendWithCrash(Workload workload, LocalCluster cluster, Admin admin, String topic)
       throws IOException, InterruptedException {
+    // Find the leader first. On a slow machine the lookup could outlast the sending.
+    var partition = Calls.await(admin.describeTopic(topic), TIMEOUT).partitions().get(0);
+    int leader =
+        partition.leader() != 0 ? partition.leader() : partition.replicas().get(0).broker();
+
     Outcomes outcomes = workload.outcomes();
     workload.start(
         new Workload.Plan(ORDERS, lines / SEND_SECONDS, lines, TIMEOUT), Workload.AckListener.NONE);
     awaitAcks(workload, KILL_AT_PERCENT, TIMEOUT);
-
-    var partition = Calls.await(admin.describeTopic(topic), TIMEOUT).partitions().get(0);
-    int leader =
-        partition.leader() != 0 ? partition.leader() : partition.replicas().get(0).broker();
     cluster.broker(leader).kill();
     long ackedBefore = outcomes.done();
     print("kill -9 of broker %d, the leader of %s-0, after %,d acks", leader, topic, ackedBefore);
