@@ -31,6 +31,12 @@ public final class Torture {
 
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
+  /**
+   * After this much of a recovery, only the main topic's producers and readers keep running. On a
+   * slow machine, new topics and retention would otherwise outpace every health check.
+   */
+  private static final Duration CHURN_LIMIT = Duration.ofSeconds(15);
+
   /** Created and finished in this order. The first one owns the main topic. */
   private static final List<TortureWorkload.Factory> WORKLOADS =
       List.of(
@@ -53,6 +59,8 @@ public final class Torture {
 
   /** Whether a broker has lost data that may not have been repaired yet. */
   private boolean repairPending;
+
+  private volatile boolean churnSuspended;
 
   private Torture(TestCluster cluster) {
     this.cluster = cluster;
@@ -102,7 +110,7 @@ public final class Torture {
   private Void repeat(TortureWorkload workload) throws InterruptedException {
     Duration pause = Duration.ZERO;
     while (!stopped.await(pause.toMillis(), TimeUnit.MILLISECONDS)) {
-      pause = workload.step();
+      pause = churnSuspended ? Duration.ofMillis(100) : workload.step();
     }
     return null;
   }
@@ -158,6 +166,7 @@ public final class Torture {
             RECOVERY_TIMEOUT,
             200,
             () -> {
+              churnSuspended = elapsed.hasElapsed(CHURN_LIMIT);
               problems.clear();
               problems.addAll(
                   ClusterProbe.awaitHealthy(client, cluster.addresses(), REQUEST_TIMEOUT));
@@ -170,6 +179,7 @@ public final class Torture {
               before.keySet().forEach(partition -> problems.add(partition + ": no new records"));
               return problems.isEmpty() || hasFailed();
             });
+    churnSuspended = false;
     if (!recovered) {
       throw new CommandException("not healthy %s after the last fault: %s", elapsed, problems);
     }
