@@ -115,6 +115,7 @@ public final class GroupSession {
     this.dispatcher = dispatcher;
     context.metadata().addListener(metadataListener);
     config.topics().forEach(context.metadata()::track);
+    context.metadata().refresh(); // A missing topic may be tracked already.
     lock.run(this::joinGroup);
   }
 
