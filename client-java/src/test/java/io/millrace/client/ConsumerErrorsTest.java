@@ -346,14 +346,14 @@ class ConsumerErrorsTest extends ConsumerFixture {
     assertThat(logged("'jbos' does not exist")).hasSize(1);
   }
 
-@Test
-void missingTopicIsReportedToEverySubscription() {
-client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
-client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-await().until(() -> errors.size() == 2);
-assertThat(errors).hasOnlyElementsOfType(UnknownTopicException.class);
-}
+  @Test
+  void missingTopicIsReportedToEverySubscription() {
+    client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
+    await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
+    client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
+    await().until(() -> errors.size() == 2);
+    assertThat(errors).hasOnlyElementsOfType(UnknownTopicException.class);
+  }
 
   @Test
   void idleMemberLogsAWarning() {

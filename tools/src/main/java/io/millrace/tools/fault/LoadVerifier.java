@@ -152,7 +152,7 @@ public final class LoadVerifier {
     if (record.readAt == null) {
       keys.get(key).rejected.add(number);
     } else {
-      report(Violation.RESURRECTED, id + " at " + record.readAt);
+      report(Violation.ABORTED, id + " at " + record.readAt);
     }
   }
 
@@ -180,13 +180,13 @@ public final class LoadVerifier {
     var position = new Position(partition, offset);
     KeyState state = keys.get(key);
     if (state == null || number >= state.nextNumber) {
-      report(Violation.FOREIGN, id + " at " + position);
+      report(Violation.PHANTOM, id + " at " + position);
       return;
     }
     state.highestRead = Math.max(state.highestRead, number);
     Pending record = pending.get(id);
     if (state.rejected.contains(number)) {
-      report(Violation.RESURRECTED, id + " at " + position);
+      report(Violation.ABORTED, id + " at " + position);
     } else if (record == null || record.readAt != null) {
       report(Violation.DUPLICATED, id + " again at " + position);
     } else {

@@ -53,7 +53,7 @@ class LoadRecordsTest {
 
       assertThat(
               fresh.counts().violations(Violation.CHANGED)
-                  + fresh.counts().violations(Violation.FOREIGN))
+                  + fresh.counts().violations(Violation.PHANTOM))
           .as("byte %d", i)
           .isEqualTo(1);
     }

@@ -273,8 +273,8 @@ class LoadVerifierProperties {
 
     // If it is read before the rejection arrives, it may also be out of order.
     assertThat(kinds(counts))
-        .contains(Violation.RESURRECTED)
-        .isSubsetOf(Violation.RESURRECTED, Violation.REORDERED);
+        .contains(Violation.ABORTED)
+        .isSubsetOf(Violation.ABORTED, Violation.REORDERED);
   }
 
   @Property(tries = TRIES)
@@ -298,7 +298,7 @@ class LoadVerifierProperties {
 
     LoadVerifier.Counts counts = model.verify(random);
 
-    assertThat(kinds(counts)).containsExactly(Violation.FOREIGN);
+    assertThat(kinds(counts)).containsExactly(Violation.PHANTOM);
   }
 
   private static Model someModel(Random random) {

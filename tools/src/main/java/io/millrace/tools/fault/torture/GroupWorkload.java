@@ -91,7 +91,7 @@ final class GroupWorkload implements TortureWorkload {
     int limit = config.prefetch().records();
     checker.check(
         unacknowledged <= limit,
-        Violation.OVERDRAWN,
+        Violation.CREDIT_EXCEEDED,
         "a member held %d records with a prefetch limit of %d",
         unacknowledged,
         limit);

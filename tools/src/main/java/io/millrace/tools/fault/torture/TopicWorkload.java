@@ -72,7 +72,7 @@ final class TopicWorkload implements TortureWorkload {
       checker.check(topics.contains(topic), Violation.LOST, "topic %s is missing", topic);
     }
     for (String topic : topics) {
-      checker.check(!absent.contains(topic), Violation.RESURRECTED, "topic %s exists", topic);
+      checker.check(!absent.contains(topic), Violation.PHANTOM, "topic %s exists", topic);
       // Retries failed deletions, so that topics do not pile up.
       if (topic.startsWith("churn-") && !toDelete.contains(topic)) {
         toDelete.add(topic);

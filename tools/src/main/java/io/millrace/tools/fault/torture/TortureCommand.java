@@ -75,6 +75,7 @@ public final class TortureCommand implements Callable<Integer> {
 
   private final CommandContext context;
   private volatile boolean signalled;
+  private Stopwatch elapsed;
 
   TortureCommand(CommandContext context) {
     this.context = context;
@@ -91,7 +92,8 @@ public final class TortureCommand implements Callable<Integer> {
 
     Report report = run(new ClusterHome(directory));
     report.writeHistory(directory.resolve("history.tsv"));
-    report.writeHtml(html, "seed " + seed + ", " + brokers + " brokers, faults " + faults);
+    report.writeHtml(
+        html, "seed " + seed + ", " + brokers + " brokers, faults drawn from " + faults);
 
     Output.Rows violations = Output.Rows.of("violation");
     report.violations().forEach(violations::add);
@@ -130,10 +132,9 @@ public final class TortureCommand implements Callable<Integer> {
         new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress)) {
       // The brokers restart too often to benefit from the optimizing compiler.
       cluster.local().up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
-      var elapsed = Stopwatch.start();
       Stream<Step> schedule =
           Step.random(seed, faults)
-              .takeWhile(step -> !signalled && !elapsed.hasElapsed(duration))
+              .takeWhile(step -> hasTimeLeft())
               .peek(
                   step ->
                       progress.step(
@@ -144,5 +145,13 @@ public final class TortureCommand implements Callable<Integer> {
                           Formats.of(step.then())));
       return Torture.run(cluster, schedule.iterator(), seed, rate);
     }
+  }
+
+  /** The duration starts at the first fault, so that a slow startup cannot use it up. */
+  private boolean hasTimeLeft() {
+    if (elapsed == null) {
+      elapsed = Stopwatch.start();
+    }
+    return !signalled && !elapsed.hasElapsed(duration);
   }
 }
