@@ -24,8 +24,8 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
-    <test.forks>2</test.forks>
-    <it.forks>2</it.forks>
+    <test.forks>3</test.forks>
+    <it.forks>3</it.forks>
     <skipTests>false</skipTests>
     <!-- Tests with this tag run only with -Pfaults. -->
     <excludedGroups>faults</excludedGroups>

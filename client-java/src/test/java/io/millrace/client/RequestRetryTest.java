@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.fake.FakeCluster;
@@ -17,6 +18,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.DeleteRecordsRequest;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupEraseRequest;
@@ -146,6 +148,16 @@ class RequestRetryTest {
     inject(kind, Fault.reject(ErrorCode.UNKNOWN_API));
     assertThat(failure(client.producer().send(to("t", 0, "a"))).code())
         .isEqualTo(ErrorCode.UNKNOWN_API);
+  }
+
+  /** A follower may learn of the commit only with the next heartbeat, 500 ms later. */
+  @Test
+  void alterTopicGivesTheBrokerTheWholeDeadline() {
+    inject(ApiKind.ALTER_TOPIC, Fault.reject(ErrorCode.UNKNOWN_API));
+    failure(admin.alterTopic("t", TopicChange.builder().retention(Duration.ofDays(1)).build()));
+
+    var alter = (AlterTopicRequest) cluster.seen(ApiKind.ALTER_TOPIC).get(0).request();
+    assertThat(alter.getContext().getDeadlineMillis()).isGreaterThan(10_000);
   }
 
   @Test

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -11,6 +12,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Checks that random crashes lose no durable entry and leave no offset gap. */
 @Timeout(120)
+@Tag("faults")
 class PartitionLogSimulationTest {
 
   private static final int ALWAYS_SEEDS = 1200;

@@ -69,6 +69,7 @@ class ReplicaKillPointsTest {
 
   @Test
   @Timeout(120)
+  @Tag("faults")
   void survivesEveryKillPointOfFixedScenario() {
     long points = 0;
     for (long seed = 1; seed <= 3; seed++) {

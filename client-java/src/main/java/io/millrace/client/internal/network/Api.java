@@ -134,7 +134,8 @@ public record Api<R extends Message>(
   public Effect effect() {
     return switch (kind) {
       case METADATA, LIST_OFFSETS, OFFSET_FETCH, GROUP_DESCRIBE, INIT_PRODUCER_ID -> Effect.NONE;
-      case CREATE_TOPIC, DELETE_TOPIC -> Effect.NON_IDEMPOTENT;
+      // A repeated topic change could overwrite a later one by another client.
+      case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC -> Effect.NON_IDEMPOTENT;
       default -> Effect.IDEMPOTENT;
     };
   }
