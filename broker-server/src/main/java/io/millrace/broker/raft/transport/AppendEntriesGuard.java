@@ -5,6 +5,7 @@ import com.alipay.sofa.jraft.entity.RaftOutter.EntryMeta;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.function.Consumer;
 
 /**
@@ -88,6 +89,35 @@ public final class AppendEntriesGuard {
     return ("divergence: entry %s is committed here in term %s,"
             + " but %s, leader of term %s, has it in term %s")
         .formatted(index, own, request.getServerId(), request.getTerm(), term);
+  }
+
+  /**
+   * Removes the applied entries from a validated request that starts in the prefix that JRaft has
+   * truncated.
+   *
+   * <p>JRaft would reject such a request, because it no longer knows the previous entry's term. The
+   * leader would then probe backwards, send its snapshot and start over, indefinitely. Applied
+   * entries need no consistency check, because they are committed (Raft section 5.4).
+   */
+  AppendEntriesRequest skipTruncatedPrefix(AppendEntriesRequest request) {
+    long previous = request.getPrevLogIndex();
+    long appliedIndex = applied.appliedIndex();
+    if (previous == 0 || previous >= appliedIndex || applied.newestTermAt(previous) != 0) {
+      return request;
+    }
+    AppendEntriesRequest.Builder rest = request.toBuilder().clearEntries().clearData();
+    List<EntryMeta> entries = request.getEntriesList();
+    if (previous + entries.size() <= appliedIndex) {
+      // Index 0 matches every log. JRaft still checks the leader's term.
+      return rest.setPrevLogIndex(0).setPrevLogTerm(0).build();
+    }
+    int skipped = (int) (appliedIndex - previous);
+    long skippedBytes = entries.stream().limit(skipped).mapToLong(EntryMeta::getDataLen).sum();
+    return rest.setPrevLogIndex(appliedIndex)
+        .setPrevLogTerm(entries.get(skipped - 1).getTerm())
+        .addAllEntries(entries.subList(skipped, entries.size()))
+        .setData(request.getData().substring((int) skippedBytes))
+        .build();
   }
 
   /** Returns whether a validated request contains a record batch. */

@@ -89,7 +89,7 @@ public final class NodeMessages implements RaftMessageHandler {
       return;
     }
     RpcRequestClosure done = closure(responder, AppendEntriesResponse.getDefaultInstance());
-    Message response = node.handleAppendEntriesRequest(request, done);
+    Message response = node.handleAppendEntriesRequest(guard.skipTruncatedPrefix(request), done);
     if (response != null) {
       responder.accept(response);
     }

@@ -89,6 +89,32 @@ class AppendEntriesGuardTest {
     assertThat(guard.validate(request(4, 2, 1, 4L).build())).contains("committed here in term 3");
   }
 
+  /** A follower that has just resynced can truncate more of its log than the leader has. */
+  @Test
+  void skipsAppliedEntriesOfARequestThatStartsInTheTruncatedPrefix() {
+    var request =
+        request(2, 1, 1)
+            .addEntries(data(1, 1))
+            .addEntries(data(2, 2))
+            .addEntries(data(2, 3))
+            .setData(ByteString.copyFromUtf8("abbccc"))
+            .build();
+    assertThat(guard.skipTruncatedPrefix(request)).isSameAs(request);
+
+    newest.put(1L, 0L);
+
+    assertThat(guard.skipTruncatedPrefix(request))
+        .isEqualTo(
+            request(2, 3, 2)
+                .addEntries(data(2, 3))
+                .setData(ByteString.copyFromUtf8("ccc"))
+                .build());
+    assertThat(guard.skipTruncatedPrefix(request(2, 1, 1, 1L, 2L).build()))
+        .isEqualTo(request(2, 0, 0).build());
+    var beyondTheLog = request(2, 9, 2).build();
+    assertThat(guard.skipTruncatedPrefix(beyondTheLog)).isSameAs(beyondTheLog);
+  }
+
   @Test
   void aStaleLeaderIsLeftToJRaft() {
     assertThat(guard.validate(request(1, 2, 1, 1L).build())).isNull();
