@@ -19,6 +19,10 @@ public final class TopicChange {
   private final Long segmentBytes;
   private final Duration segmentAge;
   private final Long maxPartitionBytes;
+  private final CleanupPolicy cleanupPolicy;
+  private final Duration tombstoneRetention;
+  private final Duration minCompactionLag;
+  private final Duration maxCompactionLag;
 
   private TopicChange(Builder builder) {
     retention = builder.retention;
@@ -26,6 +30,10 @@ public final class TopicChange {
     segmentBytes = builder.segmentBytes;
     segmentAge = builder.segmentAge;
     maxPartitionBytes = builder.maxPartitionBytes;
+    cleanupPolicy = builder.cleanupPolicy;
+    tombstoneRetention = builder.tombstoneRetention;
+    minCompactionLag = builder.minCompactionLag;
+    maxCompactionLag = builder.maxCompactionLag;
   }
 
   public static Builder builder() {
@@ -52,6 +60,22 @@ public final class TopicChange {
     return Optional.ofNullable(maxPartitionBytes);
   }
 
+  public Optional<CleanupPolicy> cleanupPolicy() {
+    return Optional.ofNullable(cleanupPolicy);
+  }
+
+  public Optional<Duration> tombstoneRetention() {
+    return Optional.ofNullable(tombstoneRetention);
+  }
+
+  public Optional<Duration> minCompactionLag() {
+    return Optional.ofNullable(minCompactionLag);
+  }
+
+  public Optional<Duration> maxCompactionLag() {
+    return Optional.ofNullable(maxCompactionLag);
+  }
+
   /** Builds a {@link TopicChange}. Settings that are not set keep their value. Not thread-safe. */
   public static final class Builder {
     private Duration retention;
@@ -59,6 +83,10 @@ public final class TopicChange {
     private Long segmentBytes;
     private Duration segmentAge;
     private Long maxPartitionBytes;
+    private CleanupPolicy cleanupPolicy;
+    private Duration tombstoneRetention;
+    private Duration minCompactionLag;
+    private Duration maxCompactionLag;
 
     private Builder() {}
 
@@ -84,6 +112,26 @@ public final class TopicChange {
 
     public Builder maxPartitionBytes(long maxPartitionBytes) {
       this.maxPartitionBytes = maxPartitionBytes;
+      return this;
+    }
+
+    public Builder cleanupPolicy(CleanupPolicy cleanupPolicy) {
+      this.cleanupPolicy = cleanupPolicy;
+      return this;
+    }
+
+    public Builder tombstoneRetention(Duration tombstoneRetention) {
+      this.tombstoneRetention = tombstoneRetention;
+      return this;
+    }
+
+    public Builder minCompactionLag(Duration minCompactionLag) {
+      this.minCompactionLag = minCompactionLag;
+      return this;
+    }
+
+    public Builder maxCompactionLag(Duration maxCompactionLag) {
+      this.maxCompactionLag = maxCompactionLag;
       return this;
     }
 

@@ -23,6 +23,10 @@ public record TopicDescription(
     long retentionBytes,
     Duration segmentAge,
     long maxPartitionBytes,
+    CleanupPolicy cleanupPolicy,
+    Duration tombstoneRetention,
+    Duration minCompactionLag,
+    Duration maxCompactionLag,
     String durability,
     List<Partition> partitions) {
 

@@ -23,6 +23,10 @@ public final class TopicSpec {
   private final long segmentBytes;
   private final Duration segmentAge;
   private final long maxPartitionBytes;
+  private final CleanupPolicy cleanupPolicy;
+  private final Duration tombstoneRetention;
+  private final Duration minCompactionLag;
+  private final Duration maxCompactionLag;
 
   private TopicSpec(Builder builder) {
     name = Checks.topicName(builder.name);
@@ -36,6 +40,10 @@ public final class TopicSpec {
     segmentBytes = builder.segmentBytes;
     segmentAge = builder.segmentAge;
     maxPartitionBytes = builder.maxPartitionBytes;
+    cleanupPolicy = builder.cleanupPolicy;
+    tombstoneRetention = builder.tombstoneRetention;
+    minCompactionLag = builder.minCompactionLag;
+    maxCompactionLag = builder.maxCompactionLag;
     Checks.atLeast("partitions", partitions, 0);
     Checks.atLeast("replicas", replicas, 0);
     Checks.millis("fsyncInterval", fsyncInterval, 0, Integer.MAX_VALUE);
@@ -45,6 +53,9 @@ public final class TopicSpec {
     Checks.atLeast("segmentBytes", segmentBytes, 0);
     Checks.millis("segmentAge", segmentAge, 0);
     Checks.atLeast("maxPartitionBytes", maxPartitionBytes, 0);
+    Checks.millis("tombstoneRetention", tombstoneRetention, 0);
+    Checks.millis("minCompactionLag", minCompactionLag, 0);
+    Checks.millis("maxCompactionLag", maxCompactionLag, 0);
   }
 
   /** Describes a topic whose other settings are the defaults. */
@@ -100,6 +111,22 @@ public final class TopicSpec {
     return maxPartitionBytes;
   }
 
+  public CleanupPolicy cleanupPolicy() {
+    return cleanupPolicy;
+  }
+
+  public Duration tombstoneRetention() {
+    return tombstoneRetention;
+  }
+
+  public Duration minCompactionLag() {
+    return minCompactionLag;
+  }
+
+  public Duration maxCompactionLag() {
+    return maxCompactionLag;
+  }
+
   /** Builds a {@link TopicSpec}. Not thread-safe. */
   public static final class Builder {
     private final String name;
@@ -113,6 +140,10 @@ public final class TopicSpec {
     private long segmentBytes;
     private Duration segmentAge = Duration.ZERO;
     private long maxPartitionBytes;
+    private CleanupPolicy cleanupPolicy = CleanupPolicy.DELETE;
+    private Duration tombstoneRetention = Duration.ZERO;
+    private Duration minCompactionLag = Duration.ZERO;
+    private Duration maxCompactionLag = Duration.ZERO;
 
     private Builder(String name) {
       this.name = name;
@@ -178,6 +209,36 @@ public final class TopicSpec {
     /** Sets the partition size above which writes are rejected. Default: unlimited. */
     public Builder maxPartitionBytes(long maxPartitionBytes) {
       this.maxPartitionBytes = maxPartitionBytes;
+      return this;
+    }
+
+    /** Sets whether the topic is compacted. Default: {@link CleanupPolicy#DELETE}. */
+    public Builder cleanupPolicy(CleanupPolicy cleanupPolicy) {
+      this.cleanupPolicy = cleanupPolicy;
+      return this;
+    }
+
+    /**
+     * Sets how long a tombstone is kept after its first compaction. A consumer that needs longer to
+     * catch up may miss the deletion. Default: one day.
+     */
+    public Builder tombstoneRetention(Duration tombstoneRetention) {
+      this.tombstoneRetention = tombstoneRetention;
+      return this;
+    }
+
+    /** Sets the age below which records are not compacted. Default: zero. */
+    public Builder minCompactionLag(Duration minCompactionLag) {
+      this.minCompactionLag = minCompactionLag;
+      return this;
+    }
+
+    /**
+     * Sets the age at which an uncompacted record triggers a compaction. Default: unlimited, so
+     * that only the size of the uncompacted records does.
+     */
+    public Builder maxCompactionLag(Duration maxCompactionLag) {
+      this.maxCompactionLag = maxCompactionLag;
       return this;
     }
 

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** The size and retention options of {@code create} and {@code alter}. Unset options are null. */
@@ -53,9 +54,12 @@ final class RetentionOptions {
       })
   private Long maxPartitionBytes;
 
+  @Mixin CompactionOptions compaction;
+
   boolean isEmpty() {
-    return Stream.of(retentionTime, retentionBytes, segmentBytes, segmentTime, maxPartitionBytes)
-        .allMatch(Objects::isNull);
+    return compaction.isEmpty()
+        && Stream.of(retentionTime, retentionBytes, segmentBytes, segmentTime, maxPartitionBytes)
+            .allMatch(Objects::isNull);
   }
 
   Long retentionMillis() {
@@ -84,6 +88,7 @@ final class RetentionOptions {
     Optional.ofNullable(retentionBytes).ifPresent(change::retentionBytes);
     Optional.ofNullable(segmentBytes).ifPresent(change::segmentBytes);
     Optional.ofNullable(maxPartitionBytes).ifPresent(change::maxPartitionBytes);
+    compaction.addTo(change);
     return change.build();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.tools.topic;
 
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.Formats;
 
@@ -12,6 +13,12 @@ final class RetentionSummary {
   private RetentionSummary() {}
 
   static String of(TopicDescription topic) {
+    return topic.cleanupPolicy() == CleanupPolicy.DELETE
+        ? retention(topic)
+        : "compacted to the latest record of each key; " + retention(topic);
+  }
+
+  private static String retention(TopicDescription topic) {
     String age =
         topic.retention().toMillis() == 0
             ? ""

@@ -2,6 +2,7 @@ package io.millrace.tools.topic;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.MillraceException;
@@ -170,6 +171,12 @@ public final class TopicCommand {
     fields.put("retentionBytes", orNull(topic.retentionBytes()));
     fields.put("segmentMillis", orNull(topic.segmentAge().toMillis()));
     fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
+    fields.put("cleanupPolicy", CompactionOptions.format(topic.cleanupPolicy()));
+    if (topic.cleanupPolicy() != CleanupPolicy.DELETE) {
+      fields.put("tombstoneRetentionMillis", topic.tombstoneRetention().toMillis());
+      fields.put("minCompactionLagMillis", topic.minCompactionLag().toMillis());
+      fields.put("maxCompactionLagMillis", orNull(topic.maxCompactionLag().toMillis()));
+    }
     fields.put("durability", topic.durability());
     fields.put("records", RetentionSummary.of(topic));
     var rows = new Rows(List.of("partition", "leader", "term", "replicas"));

@@ -9,6 +9,7 @@ import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
+import java.util.Objects;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
@@ -65,6 +66,7 @@ public final class TopicSettingsOptions {
 
   /** Rejects invalid values that the cluster would mistake for unset ones. */
   public void validate() {
+    retention.compaction.validate();
     requireAboveZero("--partitions", partitions, "1 to " + TopicSettingsRules.MAX_PARTITIONS);
     requireAboveZero("--replicas", replicas, "1, 3 or 5");
     requireAboveZero(
@@ -99,6 +101,7 @@ public final class TopicSettingsOptions {
   /** Returns the topic specification, using the given counts for unset options. */
   public TopicSpec spec(String topic, int defaultPartitions, int defaultReplicas) {
     validate();
+    CompactionOptions compaction = retention.compaction;
     return TopicSpec.builder(topic)
         .partitions(partitions == null ? defaultPartitions : partitions)
         .replicas(replicas == null ? defaultReplicas : replicas)
@@ -110,6 +113,11 @@ public final class TopicSettingsOptions {
         .retentionBytes(orDefault(retention.retentionBytes()))
         .segmentAge(Duration.ofMillis(orDefault(retention.segmentMillis())))
         .maxPartitionBytes(orDefault(retention.maxPartitionBytes()))
+        .cleanupPolicy(compaction.policy)
+        .tombstoneRetention(
+            Objects.requireNonNullElse(compaction.tombstoneRetention, Duration.ZERO))
+        .minCompactionLag(Objects.requireNonNullElse(compaction.minLag, Duration.ZERO))
+        .maxCompactionLag(Objects.requireNonNullElse(compaction.maxLag, Duration.ZERO))
         .build();
   }
 
@@ -130,6 +138,12 @@ public final class TopicSettingsOptions {
     require(topic, "--segment-time", retention.segmentMillis(), topic.segmentAge().toMillis());
     require(
         topic, "--max-partition-bytes", retention.maxPartitionBytes(), topic.maxPartitionBytes());
+    CompactionOptions compaction = retention.compaction;
+    require(topic, "--cleanup-policy", compaction.policy, topic.cleanupPolicy());
+    require(
+        topic, "--tombstone-retention", compaction.tombstoneRetention, topic.tombstoneRetention());
+    require(topic, "--min-compaction-lag", compaction.minLag, topic.minCompactionLag());
+    require(topic, "--max-compaction-lag", compaction.maxLag, topic.maxCompactionLag());
   }
 
   /** On the wire, 0 selects the default. */

@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
@@ -55,6 +56,8 @@ public final class TopicSettingsRules {
 
   private static final int SEGMENTS_PER_RETENTION_BYTES = 20;
 
+  public static final long DEFAULT_TOMBSTONE_RETENTION_MILLIS = TimeUnit.DAYS.toMillis(1);
+
   public static final int MIN_MAX_RECORD_BYTES = 1024;
   public static final int MAX_MAX_RECORD_BYTES = 16 * 1024 * 1024;
   public static final int DEFAULT_MAX_RECORD_BYTES = 1024 * 1024;
@@ -93,6 +96,7 @@ public final class TopicSettingsRules {
     }
     checkFsync(settings);
     checkRetention(settings);
+    checkCompaction(settings);
     int recordBytes = settings.getMaxRecordBytes();
     checkRange("max record bytes", recordBytes, MIN_MAX_RECORD_BYTES, MAX_MAX_RECORD_BYTES, "");
   }
@@ -129,6 +133,34 @@ public final class TopicSettingsRules {
     }
   }
 
+  private static void checkCompaction(TopicSettings settings) {
+    if (settings.getCleanupPolicy() == CleanupPolicy.UNRECOGNIZED) {
+      throw invalid(
+          "unknown cleanup policy %d; use delete, compact or compact,delete",
+          settings.getCleanupPolicyValue());
+    }
+    if (settings.getCleanupPolicy() == CleanupPolicy.CLEANUP_COMPACT
+        && (settings.getRetentionMillis() != 0 || settings.getRetentionBytes() != 0)) {
+      throw invalid(
+          "cleanup policy compact allows no retention time or size; set them to 0 or use compact,delete");
+    }
+    long tombstones = settings.getTombstoneRetentionMillis();
+    long minLag = settings.getMinCompactionLagMillis();
+    long maxLag = settings.getMaxCompactionLagMillis();
+    checkRange("tombstone retention", tombstones, 1, MAX_RETENTION_MILLIS, " ms");
+    checkRange("min compaction lag", minLag, 0, MAX_RETENTION_MILLIS, " ms");
+    checkRange("max compaction lag", maxLag, minLag, MAX_RETENTION_MILLIS, " ms");
+  }
+
+  /** Returns whether the cleanup policy includes compaction. */
+  public static boolean isCompacted(TopicSettings settings) {
+    return settings.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE;
+  }
+
+  private static boolean needsTombstoneRetention(TopicSettings settings) {
+    return isCompacted(settings) && settings.getTombstoneRetentionMillis() == 0;
+  }
+
   /** Fills in the defaults of all unset settings. */
   public static TopicSettings withDefaults(TopicSettings given, int registeredBrokers) {
     TopicSettings.Builder settings = given.toBuilder();
@@ -155,12 +187,15 @@ public final class TopicSettingsRules {
     if (given.getMaxRecordBytes() == 0) {
       settings.setMaxRecordBytes(DEFAULT_MAX_RECORD_BYTES);
     }
-    return settings.build();
+    if (needsTombstoneRetention(given)) {
+      settings.setTombstoneRetentionMillis(DEFAULT_TOMBSTONE_RETENTION_MILLIS);
+    }
+    return settings.setEverCompacted(isCompacted(given)).build();
   }
 
   /**
    * Shrinks the segment size and duration to suit new limits, unless the changes set them
-   * explicitly.
+   * explicitly. Fills in the default tombstone retention.
    */
   public static TopicChanges completeChanges(TopicSettings current, TopicChanges changes) {
     TopicChanges.Builder complete = changes.toBuilder();
@@ -173,6 +208,9 @@ public final class TopicSettingsRules {
       long needed = defaultSegmentMillis(millis);
       long present = current.getSegmentMillis();
       complete.setSegmentMillis(present == 0 ? needed : Math.min(present, needed));
+    }
+    if (needsTombstoneRetention(changed(current, changes))) {
+      complete.setTombstoneRetentionMillis(DEFAULT_TOMBSTONE_RETENTION_MILLIS);
     }
     return complete.build();
   }
@@ -201,6 +239,19 @@ public final class TopicSettingsRules {
     }
     if (changes.hasMaxPartitionBytes()) {
       changed.setMaxPartitionBytes(changes.getMaxPartitionBytes());
+    }
+    if (changes.hasCleanupPolicy()) {
+      changed.setCleanupPolicyValue(changes.getCleanupPolicyValue());
+      changed.setEverCompacted(settings.getEverCompacted() || isCompacted(changed.build()));
+    }
+    if (changes.hasTombstoneRetentionMillis()) {
+      changed.setTombstoneRetentionMillis(changes.getTombstoneRetentionMillis());
+    }
+    if (changes.hasMinCompactionLagMillis()) {
+      changed.setMinCompactionLagMillis(changes.getMinCompactionLagMillis());
+    }
+    if (changes.hasMaxCompactionLagMillis()) {
+      changed.setMaxCompactionLagMillis(changes.getMaxCompactionLagMillis());
     }
     return changed.build();
   }

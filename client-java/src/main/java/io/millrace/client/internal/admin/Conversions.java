@@ -1,5 +1,6 @@
 package io.millrace.client.internal.admin;
 
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.FsyncPolicy;
@@ -45,6 +46,19 @@ public final class Conversions {
     };
   }
 
+  private static CleanupPolicy cleanupPolicy(TopicSettings settings) {
+    return switch (settings.getCleanupPolicy()) {
+      case CLEANUP_DELETE -> CleanupPolicy.DELETE;
+      case CLEANUP_COMPACT -> CleanupPolicy.COMPACT;
+      case CLEANUP_COMPACT_DELETE -> CleanupPolicy.COMPACT_DELETE;
+      case UNRECOGNIZED -> CleanupPolicy.UNKNOWN;
+    };
+  }
+
+  private static io.millrace.protocol.message.CleanupPolicy toMessage(CleanupPolicy policy) {
+    return io.millrace.protocol.message.CleanupPolicy.valueOf("CLEANUP_" + policy);
+  }
+
   static TopicSettings settings(TopicSpec spec) {
     TopicSettings.Builder settings =
         TopicSettings.newBuilder()
@@ -56,7 +70,13 @@ public final class Conversions {
             .setRetentionMillis(spec.retention().toMillis())
             .setRetentionBytes(spec.retentionBytes())
             .setSegmentMillis(spec.segmentAge().toMillis())
-            .setMaxPartitionBytes(spec.maxPartitionBytes());
+            .setMaxPartitionBytes(spec.maxPartitionBytes())
+            .setTombstoneRetentionMillis(spec.tombstoneRetention().toMillis())
+            .setMinCompactionLagMillis(spec.minCompactionLag().toMillis())
+            .setMaxCompactionLagMillis(spec.maxCompactionLag().toMillis());
+    if (spec.cleanupPolicy() != null) {
+      settings.setCleanupPolicy(toMessage(spec.cleanupPolicy()));
+    }
     if (spec.fsync() != null && spec.fsync() != FsyncPolicy.UNKNOWN) {
       settings.setFsync(io.millrace.protocol.message.FsyncPolicy.valueOf("FSYNC_" + spec.fsync()));
     }
@@ -70,6 +90,13 @@ public final class Conversions {
     change.segmentBytes().ifPresent(changes::setSegmentBytes);
     change.segmentAge().map(Duration::toMillis).ifPresent(changes::setSegmentMillis);
     change.maxPartitionBytes().ifPresent(changes::setMaxPartitionBytes);
+    change.cleanupPolicy().map(Conversions::toMessage).ifPresent(changes::setCleanupPolicy);
+    change
+        .tombstoneRetention()
+        .map(Duration::toMillis)
+        .ifPresent(changes::setTombstoneRetentionMillis);
+    change.minCompactionLag().map(Duration::toMillis).ifPresent(changes::setMinCompactionLagMillis);
+    change.maxCompactionLag().map(Duration::toMillis).ifPresent(changes::setMaxCompactionLagMillis);
     return changes.build();
   }
 
@@ -88,6 +115,10 @@ public final class Conversions {
         settings.getRetentionBytes(),
         Duration.ofMillis(settings.getSegmentMillis()),
         settings.getMaxPartitionBytes(),
+        cleanupPolicy(settings),
+        Duration.ofMillis(settings.getTombstoneRetentionMillis()),
+        Duration.ofMillis(settings.getMinCompactionLagMillis()),
+        Duration.ofMillis(settings.getMaxCompactionLagMillis()),
         info.getDurability(),
         info.getPartitionsList().stream().map(Conversions::partition).toList());
   }
