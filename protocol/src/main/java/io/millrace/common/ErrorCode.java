@@ -94,6 +94,13 @@ public enum ErrorCode {
   PARTITION_FULL(53, NOT_DONE, true, "Delete records, or raise the topic's partition size limit."),
   UNSUPPORTED_COMPRESSION(
       54, NOT_DONE, false, "Install the codec named in the message, or use another compression."),
+  UNKNOWN_QUEUE(55, NOT_DONE, false, "Check the name with `queue list`, or use `queue create`."),
+  QUEUE_EXISTS(56, NOT_DONE, false, "Choose another name, or use the existing queue."),
+  WRONG_GROUP_TYPE(57, NOT_DONE, false, "A queue and a consumer group cannot share a name."),
+  LEASE_LOST(58, NOT_DONE, false, "The record may be redelivered. Settle or extend leases sooner."),
+  INVALID_FILTER(
+      59, NOT_DONE, false, "Use words separated by dots. `*` and `#` must be whole words."),
+  INVALID_DELAY(60, NOT_DONE, false, "Use a duration in the allowed range."),
 
   BUFFER_FULL(
       1000, NOT_DONE, true, "The producer's buffer is full. Send more slowly, or enlarge it."),

@@ -12,6 +12,8 @@ import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.CreateTopicResponse;
+import io.millrace.protocol.message.DeadLetterRequest;
+import io.millrace.protocol.message.DeadLetterResponse;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DecommissionResponse;
 import io.millrace.protocol.message.DeleteRecordsRequest;
@@ -60,6 +62,24 @@ import io.millrace.protocol.message.PeerProofRequest;
 import io.millrace.protocol.message.PeerProofResponse;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
+import io.millrace.protocol.message.QueueCreateRequest;
+import io.millrace.protocol.message.QueueCreateResponse;
+import io.millrace.protocol.message.QueueDeleteRequest;
+import io.millrace.protocol.message.QueueDeleteResponse;
+import io.millrace.protocol.message.QueueDescribeRequest;
+import io.millrace.protocol.message.QueueDescribeResponse;
+import io.millrace.protocol.message.QueueListRequest;
+import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueuePurgeRequest;
+import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.QueueResolveRequest;
+import io.millrace.protocol.message.QueueResolveResponse;
+import io.millrace.protocol.message.QueueSettleRequest;
+import io.millrace.protocol.message.QueueSettleResponse;
+import io.millrace.protocol.message.QueueWhereRequest;
+import io.millrace.protocol.message.QueueWhereResponse;
 import io.millrace.protocol.message.RaftHeader;
 import io.millrace.protocol.message.RaftResponseHeader;
 import io.millrace.protocol.message.ReassignRequest;
@@ -103,6 +123,15 @@ public enum ApiKind {
   GROUP_DELETE(26, GroupDeleteRequest.parser(), GroupDeleteResponse.parser()),
   GROUP_RESET(27, GroupResetRequest.parser(), GroupResetResponse.parser()),
   GROUP_ERASE(28, GroupEraseRequest.parser(), GroupEraseResponse.parser()),
+  QUEUE_CREATE(30, QueueCreateRequest.parser(), QueueCreateResponse.parser()),
+  QUEUE_DELETE(31, QueueDeleteRequest.parser(), QueueDeleteResponse.parser()),
+  QUEUE_LIST(32, QueueListRequest.parser(), QueueListResponse.parser()),
+  QUEUE_RECEIVE(33, QueueReceiveRequest.parser(), QueueReceiveResponse.parser()),
+  QUEUE_SETTLE(34, QueueSettleRequest.parser(), QueueSettleResponse.parser()),
+  QUEUE_DESCRIBE(35, QueueDescribeRequest.parser(), QueueDescribeResponse.parser()),
+  QUEUE_WHERE(36, QueueWhereRequest.parser(), QueueWhereResponse.parser()),
+  QUEUE_PURGE(37, QueuePurgeRequest.parser(), QueuePurgeResponse.parser()),
+  QUEUE_RESOLVE(38, QueueResolveRequest.parser(), QueueResolveResponse.parser()),
   REASSIGN(40, ReassignRequest.parser(), ReassignResponse.parser()),
   DECOMMISSION(41, DecommissionRequest.parser(), DecommissionResponse.parser()),
   REBUILD_REPLICA(42, RebuildReplicaRequest.parser(), RebuildReplicaResponse.parser()),
@@ -119,7 +148,8 @@ public enum ApiKind {
   REPLICA_STATE(106, ReplicaStateRequest.parser(), ReplicaStateResponse.parser()),
   REPLICA_FETCH(107, ReplicaFetchRequest.parser(), ReplicaFetchResponse.parser()),
   REPLICA_CHECKPOINT(108, ReplicaCheckpointRequest.parser(), ReplicaCheckpointResponse.parser()),
-  PEER_PROOF(110, PeerProofRequest.parser(), PeerProofResponse.parser());
+  PEER_PROOF(110, PeerProofRequest.parser(), PeerProofResponse.parser()),
+  DEAD_LETTER(111, DeadLetterRequest.parser(), DeadLetterResponse.parser());
 
   private static final ApiKind[] BY_CODE = new ApiKind[128];
 

@@ -119,6 +119,15 @@ class FramesTest {
             "26 GROUP_DELETE",
             "27 GROUP_RESET",
             "28 GROUP_ERASE",
+            "30 QUEUE_CREATE",
+            "31 QUEUE_DELETE",
+            "32 QUEUE_LIST",
+            "33 QUEUE_RECEIVE",
+            "34 QUEUE_SETTLE",
+            "35 QUEUE_DESCRIBE",
+            "36 QUEUE_WHERE",
+            "37 QUEUE_PURGE",
+            "38 QUEUE_RESOLVE",
             "40 REASSIGN",
             "41 DECOMMISSION",
             "42 REBUILD_REPLICA",
@@ -134,7 +143,8 @@ class FramesTest {
             "106 REPLICA_STATE",
             "107 REPLICA_FETCH",
             "108 REPLICA_CHECKPOINT",
-            "110 PEER_PROOF");
+            "110 PEER_PROOF",
+            "111 DEAD_LETTER");
     for (ApiKind kind : ApiKind.values()) {
       assertThat(ApiKind.of(kind.code())).isSameAs(kind);
     }

@@ -1,0 +1,28 @@
+package io.millrace.common;
+
+import java.time.Duration;
+
+/**
+ * The record headers that queue groups interpret. Values are UTF-8 text, so any producer can set
+ * them. Readers and consumer groups ignore them. A queue dead-letters a record with an invalid
+ * value.
+ */
+public final class QueueHeaders {
+
+  /** The earliest delivery time, in milliseconds since the epoch. */
+  public static final String DELIVER_AT = "queue-deliver-at";
+
+  /** The time from which the record is no longer delivered, in milliseconds since the epoch. */
+  public static final String EXPIRES_AT = "queue-expires-at";
+
+  /** {@code high}, {@code normal} or {@code low}. Default: normal. */
+  public static final String PRIORITY = "queue-priority";
+
+  /** Identifies duplicates within a queue's deduplication window. */
+  public static final String MESSAGE_ID = "message-id";
+
+  /** The maximum delay of a delivery or a retry. A delayed record holds back retention. */
+  public static final Duration MAX_DELAY = Duration.ofDays(30);
+
+  private QueueHeaders() {}
+}
