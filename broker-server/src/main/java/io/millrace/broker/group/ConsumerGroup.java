@@ -283,6 +283,7 @@ final class ConsumerGroup {
     Set<String> members = joining.members();
     if (entry != null) {
       members.addAll(entry.members().keySet());
+      members.addAll(entry.kafkaMembers());
     }
     if (adminOperation.request() != null) {
       effects.add(reject(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
@@ -296,6 +297,10 @@ final class ConsumerGroup {
       dirty = true;
       advance(nowMillis, effects);
     }
+  }
+
+  boolean isHeld(long nowMillis) {
+    return adminOperation.isHeld(nowMillis);
   }
 
   void endHold(long fenceEpoch) {
@@ -335,6 +340,9 @@ final class ConsumerGroup {
   private void advance(long nowMillis, List<Effect> effects) {
     lastAdvanceMillis = nowMillis;
     if (entry != null) {
+      if (!joining.isEmpty() && !entry.kafkaMembers().isEmpty()) {
+        joining.respondToAll(waiting -> GroupResponses.usedByKafkaClients(name), effects);
+      }
       Map<GroupPartition, Set<String>> holders = holders(nowMillis);
       for (MemberEntry member : entry.members().values()) {
         MemberSession session = sessions.get(member.id());

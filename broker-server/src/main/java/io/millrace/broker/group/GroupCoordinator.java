@@ -146,6 +146,10 @@ public final class GroupCoordinator {
     return effects;
   }
 
+  boolean isHeld(String group, long nowMillis) {
+    return sessions.containsKey(group) && sessions.get(group).isHeld(nowMillis);
+  }
+
   private static int clampHold(int requestedMillis) {
     return Math.max(0, Math.min(requestedMillis, MAX_HOLD_MILLIS));
   }

@@ -32,6 +32,12 @@ final class GroupResponses {
         "Another consumer has joined group " + group + " as instance " + instance);
   }
 
+  static Message usedByKafkaClients(String group) {
+    return error(
+        ErrorCode.REJECTED,
+        "Group " + group + " has Kafka clients as members. Stop them, or use another group");
+  }
+
   static Message left() {
     return GroupHeartbeatResponse.getDefaultInstance();
   }

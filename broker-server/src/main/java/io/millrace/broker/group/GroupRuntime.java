@@ -17,13 +17,16 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupListing;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.LeaderHint;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -54,6 +57,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private final Scheduler scheduler;
   private final Runnable stopScheduler;
   private final AtomicBoolean refreshQueued = new AtomicBoolean();
+  private volatile Function<String, Optional<GroupDescribeResponse>> kafkaGroups =
+      name -> Optional.empty();
   private final Object submitLock = new Object();
   // Guarded by submitLock.
   private boolean closed;
@@ -91,12 +96,36 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     metadataChanged();
   }
 
+  /**
+   * Includes the groups of the Kafka listener in listings and descriptions.
+   *
+   * @param describer describes a group if it belongs to the listener; runs on the coordinator
+   *     thread
+   * @return the coordinator thread, which the listener's coordinator shares
+   */
+  public Scheduler attachKafkaGroups(Function<String, Optional<GroupDescribeResponse>> describer) {
+    kafkaGroups = describer;
+    return scheduler;
+  }
+
+  /** Returns whether a reset or deletion blocks joins. Call it on the coordinator thread only. */
+  public boolean isHeld(String name) {
+    return coordinator.isHeld(name, nowMillis());
+  }
+
   public void heartbeat(Heartbeat heartbeat, Consumer<Message> callback) {
     submit(callback, (now, at) -> coordinator.heartbeat(now, heartbeat, new Call(callback), at));
   }
 
   public void describe(String name, Consumer<Message> callback) {
-    submit(callback, (now, at) -> coordinator.describe(now, name, new Call(callback), at));
+    Call call = new Call(callback);
+    submit(
+        callback,
+        (now, at) ->
+            kafkaGroups
+                .apply(name)
+                .map(kafka -> List.<Effect>of(new Effect.Respond(call, kafka)))
+                .orElseGet(() -> coordinator.describe(now, name, call, at)));
   }
 
   public void reset(GroupResetRequest request, Consumer<Message> callback) {
@@ -120,11 +149,19 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               List<Effect> effects = new ArrayList<>();
               List<GroupListing> all = coordinator.list(view(), nowMillis(), effects);
               perform(effects);
-              callback.accept(all);
+              callback.accept(all.stream().map(this::withKafkaMembers).toList());
             });
     if (!accepted) {
       callback.accept(null);
     }
+  }
+
+  private GroupListing withKafkaMembers(GroupListing listing) {
+    GroupListing.Builder result = listing.toBuilder();
+    kafkaGroups
+        .apply(listing.getGroup())
+        .ifPresent(kafka -> result.setPhase(kafka.getPhase()).setMembers(kafka.getMembersCount()));
+    return result.build();
   }
 
   private void submit(Consumer<Message> callback, Step step) {

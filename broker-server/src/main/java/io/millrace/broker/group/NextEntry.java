@@ -73,7 +73,8 @@ final class NextEntry {
         assignor.wireName(),
         members,
         topics(input),
-        subscriptions(input));
+        subscriptions(input),
+        null);
   }
 
   private static long epoch(Input input, String member, GroupPartition partition) {

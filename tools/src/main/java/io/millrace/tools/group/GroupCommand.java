@@ -154,6 +154,7 @@ public final class GroupCommand {
                   ? GroupPhase.PHASE_UNKNOWN
                   : description.membership().getPhase()));
       if (description.membership() != null) {
+        fields.put("protocol", description.membership().getKafka() ? "kafka" : "native");
         fields.put("epoch", description.membership().getEpoch());
         fields.put("assignor", description.membership().getAssignor());
         fields.put("members", members(description.membership().getMembersList()));

@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
+import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
 import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
 import io.millrace.broker.cluster.metadata.message.MemberImage;
@@ -19,6 +21,7 @@ import java.util.UUID;
  * @param members the members by id
  * @param topics every topic that the group has subscribed to, with its partition count at that time
  * @param subscriptions the members' distinct subscriptions; an empty group keeps its last ones
+ * @param classic the membership if Kafka clients were the last to use the group, otherwise null
  */
 public record ConsumerGroupEntry(
     String name,
@@ -26,12 +29,20 @@ public record ConsumerGroupEntry(
     String assignor,
     NavigableMap<String, MemberEntry> members,
     NavigableMap<UUID, Integer> topics,
-    List<Subscription> subscriptions) {
+    List<Subscription> subscriptions,
+    ClassicGroupImage classic) {
 
   public ConsumerGroupEntry {
     members = Collections.unmodifiableNavigableMap(members);
     topics = Collections.unmodifiableNavigableMap(topics);
     subscriptions = List.copyOf(subscriptions);
+  }
+
+  /** Returns the ids of the members that are Kafka clients. */
+  public List<String> kafkaMembers() {
+    return classic == null
+        ? List.of()
+        : classic.getMembersList().stream().map(ClassicMemberImage::getMember).toList();
   }
 
   /** Returns the static member with this instance id, or null. */
@@ -86,10 +97,16 @@ public record ConsumerGroupEntry(
           members.put(id, member.with(target, member.releasing()));
         });
     return new ConsumerGroupEntry(
-        entry.name, epoch, entry.assignor, members, entry.topics, entry.subscriptions);
+        entry.name,
+        epoch,
+        entry.assignor,
+        members,
+        entry.topics,
+        entry.subscriptions,
+        command.hasClassic() ? command.getClassic() : null);
   }
 
-  /** Returns the update that produces this state. */
+  /** Returns the update that produces this state of a native group. */
   public UpdateGroup.Builder toCommand() {
     GroupStateImage image = toImage();
     return UpdateGroup.newBuilder()
@@ -112,6 +129,9 @@ public record ConsumerGroupEntry(
                     .setTopicId(PartitionId.toBytes(id))
                     .setPartitions(partitions)));
     subscriptions.forEach(subscription -> image.addSubscriptions(subscription.toImage()));
+    if (classic != null) {
+      image.setClassic(classic);
+    }
     return image.build();
   }
 
@@ -137,6 +157,7 @@ public record ConsumerGroupEntry(
         image.getAssignor(),
         members,
         topics,
-        subscriptions.stream().map(Subscription::of).toList());
+        subscriptions.stream().map(Subscription::of).toList(),
+        image.hasClassic() ? image.getClassic() : null);
   }
 }

@@ -16,6 +16,7 @@ import io.millrace.client.internal.util.Futures;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
@@ -31,6 +32,7 @@ import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupListRequest;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
+import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.MetadataRequest;
@@ -152,7 +154,24 @@ final class GroupAdminImpl implements GroupAdmin {
     if (membership == null && partitions.values().stream().noneMatch(GroupAdminImpl::hasState)) {
       throw new MillraceException(ErrorCode.UNKNOWN_GROUP, "group " + group + " does not exist");
     }
+    if (membership != null && membership.getKafka()) {
+      membership.getMembersList().forEach(member -> setHolder(member, partitions));
+    }
     return new GroupDetails(group, membership, List.copyOf(partitions.values()), offsets.errors());
+  }
+
+  /** Kafka clients make no claims, so only the coordinator knows which partitions they hold. */
+  private static void setHolder(
+      GroupMemberInfo member, Map<OffsetFetchResult, OffsetFetchResult> partitions) {
+    for (AssignedPartition assigned : member.getAssignedList()) {
+      var key =
+          OffsetFetchResult.newBuilder()
+              .setTopic(assigned.getTopic())
+              .setTopicId(assigned.getTopicId())
+              .setPartition(assigned.getPartition());
+      partitions.computeIfPresent(
+          key.build(), (same, result) -> result.toBuilder().setHolder(member.getMember()).build());
+    }
   }
 
   /** Returns false for the bare fence epoch that a deleted group leaves in a partition. */
