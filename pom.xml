@@ -14,6 +14,8 @@
     <module>client-java/shaded</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
+    <module>broker-server/http</module>
+    <module>broker-server/kafka</module>
     <module>tools</module>
     <module>broker-server/embedded</module>
     <module>examples</module>
@@ -27,14 +29,17 @@
     <test.forks>3</test.forks>
     <it.forks>3</it.forks>
     <skipTests>false</skipTests>
-    <!-- Tests with this tag run only with -Pfaults. -->
-    <excludedGroups>faults</excludedGroups>
+    <!-- Tests with one of these tags run only with the profile of the same name. -->
+    <excludedGroups>faults,compat,browser</excludedGroups>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
     <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dio.netty.leakDetection.level=paranoid -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <netty.version>4.2.18.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
     <protobuf.version>4.36.2</protobuf.version>
+    <rocksdb.version>11.8.1</rocksdb.version>
+    <roaring.version>1.6.30</roaring.version>
+    <micrometer.version>1.18.0</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
     <slf4j.version>2.0.17</slf4j.version>
     <logback.version>1.5.21</logback.version>
@@ -98,6 +103,16 @@
       </dependency>
       <dependency>
         <groupId>io.millrace</groupId>
+        <artifactId>millrace-http</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-kafka</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
         <artifactId>millrace-cli</artifactId>
         <version>${project.version}</version>
       </dependency>
@@ -110,6 +125,26 @@
         <groupId>com.google.protobuf</groupId>
         <artifactId>protobuf-java</artifactId>
         <version>${protobuf.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.rocksdb</groupId>
+        <artifactId>rocksdbjni</artifactId>
+        <version>${rocksdb.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.roaringbitmap</groupId>
+        <artifactId>RoaringBitmap</artifactId>
+        <version>${roaring.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-core</artifactId>
+        <version>${micrometer.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-registry-prometheus</artifactId>
+        <version>${micrometer.version}</version>
       </dependency>
       <dependency>
         <groupId>info.picocli</groupId>
@@ -515,6 +550,22 @@
     <profile>
       <id>faults</id>
       <properties>
+        <excludedGroups>compat,browser</excludedGroups>
+      </properties>
+    </profile>
+    <!-- Runs only the tests against third-party clients and servers. -->
+    <profile>
+      <id>compat</id>
+      <properties>
+        <groups>compat</groups>
+        <excludedGroups/>
+      </properties>
+    </profile>
+    <!-- Runs only the tests of the web console in headless Chromium. -->
+    <profile>
+      <id>browser</id>
+      <properties>
+        <groups>browser</groups>
         <excludedGroups/>
       </properties>
     </profile>

@@ -19,6 +19,14 @@
       <groupId>io.millrace</groupId>
       <artifactId>millrace-broker</artifactId>
     </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-http</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-kafka</artifactId>
+    </dependency>
     <!-- Relocated with SLF4J itself, so the brokers stay out of the application's log. -->
     <dependency>
       <groupId>org.slf4j</groupId>

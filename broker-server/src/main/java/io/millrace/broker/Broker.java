@@ -9,6 +9,8 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -26,10 +28,14 @@ import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
+import java.util.ServiceLoader;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -57,6 +63,9 @@ public final class Broker implements AutoCloseable {
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
   private final ApiLayer api;
+  private final List<Listener> listeners = new ArrayList<>();
+  private final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses =
+      new ConcurrentHashMap<>();
   private volatile InetSocketAddress advertised;
   private volatile boolean stopped;
 
@@ -118,6 +127,8 @@ public final class Broker implements AutoCloseable {
     raft.start();
     cluster.start();
     partitions.start();
+    startListener(BrokerConfig.HTTP_LISTEN);
+    startListener(BrokerConfig.KAFKA_LISTEN);
     cluster.registrar.register(
         new BrokerEntry(
             context.self.id(),
@@ -128,6 +139,21 @@ public final class Broker implements AutoCloseable {
             MetadataState.MAX_FEATURE_LEVEL));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
+  }
+
+  private void startListener(ConfigKey<HostPort> setting) throws IOException {
+    if (context.config.get(setting) == null) {
+      return;
+    }
+    for (Listener listener : ServiceLoader.load(Listener.class, Broker.class.getClassLoader())) {
+      if (listener.setting().equals(setting)) {
+        listeners.add(listener);
+        var services = new BrokerServices(context, raft, cluster, partitions, api);
+        listenerAddresses.put(setting, listener.start(services));
+        return;
+      }
+    }
+    throw new ConfigException(setting.name() + " is set, but its module is not on the class path");
   }
 
   private void checkDisk() {
@@ -171,6 +197,11 @@ public final class Broker implements AutoCloseable {
   /** Returns the advertised address. */
   public InetSocketAddress address() {
     return advertised;
+  }
+
+  /** Returns the bound address of an optional {@link Listener}, or null if it is disabled. */
+  public InetSocketAddress address(ConfigKey<HostPort> setting) {
+    return listenerAddresses.get(setting);
   }
 
   public NetworkFaults faults() {
@@ -291,6 +322,7 @@ public final class Broker implements AutoCloseable {
 
   /** Stops each component before the ones that it uses. */
   private void stopLayers() {
+    listeners.forEach(Listener::close);
     raft.peers.close(); // Otherwise closing the connections would report the peers as down.
     partitions.stopBackgroundTasks();
     cluster.announcer.close();

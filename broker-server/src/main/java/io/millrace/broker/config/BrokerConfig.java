@@ -60,6 +60,27 @@ public final class BrokerConfig {
           config -> config.get(LISTEN),
           "The host:port that clients and other brokers connect to. Default: listen.");
 
+  public static final ConfigKey<HostPort> HTTP_LISTEN =
+      define(
+          "http.listen",
+          HostPort::parse,
+          config -> null,
+          "The host:port for metrics, health checks and the web console. Default: disabled.");
+
+  public static final ConfigKey<HostPort> KAFKA_LISTEN =
+      define(
+          "kafka.listen",
+          HostPort::parse,
+          config -> null,
+          "The host:port to bind for Kafka clients. Default: disabled.");
+
+  public static final ConfigKey<HostPort> KAFKA_ADVERTISED =
+      define(
+          "kafka.advertised",
+          HostPort::parse,
+          config -> config.get(KAFKA_LISTEN),
+          "The host:port that Kafka clients connect to. Default: kafka.listen.");
+
   public static final ConfigKey<Path> DATA_DIR =
       define(
           "data.dir",
