@@ -2,12 +2,12 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Throttler;

@@ -1,5 +1,6 @@
 package io.millrace.tools.cli;
 
+import io.millrace.client.internal.inspect.Formats;
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;

@@ -3,6 +3,7 @@ package io.millrace.tools.cli;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonParseException;
+import io.millrace.client.internal.inspect.Formats;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

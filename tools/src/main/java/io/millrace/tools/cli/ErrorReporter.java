@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import java.io.IOException;

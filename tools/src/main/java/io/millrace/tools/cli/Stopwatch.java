@@ -1,5 +1,6 @@
 package io.millrace.tools.cli;
 
+import io.millrace.client.internal.inspect.Formats;
 import java.time.Duration;
 
 /** Measures the time elapsed since a {@link System#nanoTime} reading. */

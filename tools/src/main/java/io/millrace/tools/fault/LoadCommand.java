@@ -1,11 +1,11 @@
 package io.millrace.tools.fault;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Stopwatch;

@@ -3,9 +3,10 @@ package io.millrace.tools.local;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.BrokerMain;
+import io.millrace.client.internal.inspect.Formats;
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Waits;
 import java.io.File;
 import java.io.IOException;

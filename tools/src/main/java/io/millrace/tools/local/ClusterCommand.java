@@ -2,13 +2,14 @@ package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -136,9 +137,10 @@ public final class ClusterCommand {
     int id = broker.id;
     LocalCluster cluster = cluster();
     BrokerProcess process = cluster.broker(id);
-    ClusterView view = ClusterProbe.await(cluster, timeout.value, ClusterView::metadataProblems);
+    ClusterHealth view =
+        ClusterProbe.await(cluster, timeout.value, ClusterHealth::metadataProblems);
     Optional<BrokerInfo> registration = view.registration(id);
-    if (registration.isPresent() && !ClusterView.isDrained(registration.get())) {
+    if (registration.isPresent() && !ClusterHealth.isDrained(registration.get())) {
       throw new CommandException(
           "broker %d is still in use; first run: bin/millrace broker decommission %d", id, id);
     }

@@ -1,10 +1,8 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.internal.admin.ClusterOperations;
-import io.millrace.common.MillraceException;
-import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
@@ -13,37 +11,35 @@ import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
-import java.util.concurrent.Future;
 import java.util.function.Function;
 import java.util.function.Predicate;
 
-/** Collects the status and metadata of all brokers into a {@link ClusterView}. Not thread-safe. */
+/**
+ * Collects the status and metadata of all brokers into a {@link ClusterHealth}. Not thread-safe.
+ */
 public final class ClusterProbe {
   static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
   private static final long POLL_MILLIS = 150;
 
   private final MillraceClient client;
-  private final List<ClusterView.Broker> brokers;
-  private ClusterView latest;
+  private final List<ClusterHealth.Broker> brokers;
+  private ClusterHealth latest;
 
   /** The first view in which all brokers responded. Followers must catch up with its leaders. */
-  private ClusterView baseline;
+  private ClusterHealth baseline;
 
-  ClusterProbe(MillraceClient client, List<ClusterView.Broker> brokers) {
+  ClusterProbe(MillraceClient client, List<ClusterHealth.Broker> brokers) {
     this.client = client;
     this.brokers = brokers;
   }
 
   /** Lists the brokers of a local cluster with the current state of their processes. */
-  static List<ClusterView.Broker> brokersOf(LocalCluster cluster) throws IOException {
-    var brokers = new ArrayList<ClusterView.Broker>();
+  static List<ClusterHealth.Broker> brokersOf(LocalCluster cluster) throws IOException {
+    var brokers = new ArrayList<ClusterHealth.Broker>();
     for (Member member : cluster.file().brokers()) {
       ProcessState state = cluster.broker(member.id()).state();
-      brokers.add(new ClusterView.Broker(member.id(), member.address(), state));
+      brokers.add(new ClusterHealth.Broker(member.id(), member.address(), state));
     }
     return brokers;
   }
@@ -53,13 +49,13 @@ public final class ClusterProbe {
    *
    * @throws CommandException with the first remaining problem, on timeout
    */
-  static ClusterView await(
-      LocalCluster cluster, Duration timeout, Function<ClusterView, List<String>> problems)
+  static ClusterHealth await(
+      LocalCluster cluster, Duration timeout, Function<ClusterHealth, List<String>> problems)
       throws IOException, InterruptedException {
     var elapsed = Stopwatch.start();
     try (MillraceClient client = cluster.connect(REQUEST_TIMEOUT)) {
       var probe = new ClusterProbe(client, brokersOf(cluster));
-      ClusterView view = probe.await(timeout, each -> problems.apply(each).isEmpty());
+      ClusterHealth view = probe.await(timeout, each -> problems.apply(each).isEmpty());
       List<String> remaining = problems.apply(view);
       if (!remaining.isEmpty()) {
         throw new CommandException(
@@ -72,9 +68,9 @@ public final class ClusterProbe {
   /** Waits until brokers 1 to n are fully healthy. Returns the problems left at the timeout. */
   public static List<String> awaitHealthy(
       MillraceClient client, List<String> addresses, Duration timeout) throws InterruptedException {
-    var brokers = new ArrayList<ClusterView.Broker>();
+    var brokers = new ArrayList<ClusterHealth.Broker>();
     for (String address : addresses) {
-      brokers.add(new ClusterView.Broker(brokers.size() + 1, address, ProcessState.RUNNING));
+      brokers.add(new ClusterHealth.Broker(brokers.size() + 1, address, ProcessState.RUNNING));
     }
     return new ClusterProbe(client, brokers)
         .await(timeout, view -> view.problems().isEmpty())
@@ -82,47 +78,17 @@ public final class ClusterProbe {
   }
 
   /** Polls until the condition holds or the timeout expires, and returns the last view. */
-  ClusterView await(Duration timeout, Predicate<ClusterView> condition)
+  ClusterHealth await(Duration timeout, Predicate<ClusterHealth> condition)
       throws InterruptedException {
     Waits.until(timeout, POLL_MILLIS, () -> condition.test(poll()));
     return latest;
   }
 
-  private ClusterView poll() throws InterruptedException {
-    var statusCalls = new HashMap<Integer, Future<BrokerStatusResponse>>();
-    var metadataCalls = new HashMap<Integer, Future<MetadataResponse>>();
-    for (ClusterView.Broker broker : brokers) {
-      if (broker.state() == ProcessState.RUNNING) {
-        statusCalls.put(
-            broker.id(), ClusterOperations.of(client.admin()).brokerStatus(broker.id()));
-        metadataCalls.put(
-            broker.id(), ClusterOperations.of(client.admin()).brokerMetadata(broker.id()));
-      }
-    }
-    var errors = new HashMap<Integer, String>();
-    latest =
-        new ClusterView(
-            brokers,
-            collect(statusCalls, errors),
-            collect(metadataCalls, errors),
-            errors,
-            baseline);
+  private ClusterHealth poll() throws InterruptedException {
+    latest = Calls.await(ClusterHealth.probe(client.admin(), brokers, baseline), REQUEST_TIMEOUT);
     if (baseline == null && latest.allResponded()) {
       baseline = latest;
     }
     return latest;
-  }
-
-  private static <T> Map<Integer, T> collect(
-      Map<Integer, Future<T>> calls, Map<Integer, String> errors) throws InterruptedException {
-    var responses = new TreeMap<Integer, T>();
-    for (var call : calls.entrySet()) {
-      try {
-        responses.put(call.getKey(), Calls.await(call.getValue(), REQUEST_TIMEOUT));
-      } catch (MillraceException e) {
-        errors.putIfAbsent(call.getKey(), e.getMessage());
-      }
-    }
-    return responses;
   }
 }

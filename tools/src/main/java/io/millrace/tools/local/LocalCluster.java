@@ -9,6 +9,8 @@ import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
@@ -195,9 +197,9 @@ public final class LocalCluster {
     var elapsed = Stopwatch.start();
     startProcesses(ids, javaOptions, timeout, progress);
     if (brokersIn(ProcessState.RUNNING).size() * 2 > file.brokers().size()) {
-      ClusterView view =
+      ClusterHealth view =
           ClusterProbe.await(
-              this, timeout.minusNanos(elapsed.nanos()), ClusterView::startupProblems);
+              this, timeout.minusNanos(elapsed.nanos()), ClusterHealth::startupProblems);
       progress.step(
           view.faults().isEmpty()
               ? "the brokers are connected and have elected a metadata leader (" + elapsed + ")"
@@ -311,7 +313,7 @@ public final class LocalCluster {
 
   /** Waits until all replicas are healthy and in sync, or throws {@link CommandException}. */
   public void awaitInSync(Duration timeout) throws IOException, InterruptedException {
-    ClusterProbe.await(this, timeout, ClusterView::problems);
+    ClusterProbe.await(this, timeout, ClusterHealth::problems);
   }
 
   /** Stops all brokers. Returns the ids of those that missed the timeout and were killed. */

@@ -2,6 +2,7 @@ package io.millrace.tools.local;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

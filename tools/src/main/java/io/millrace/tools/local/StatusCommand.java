@@ -1,21 +1,22 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.Formats;
+import io.millrace.client.internal.inspect.ProcessState;
+import io.millrace.client.internal.inspect.RaftGroupView;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -60,45 +61,36 @@ final class StatusCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     var connect = new ConnectOptions(bootstrap, ClusterProbe.REQUEST_TIMEOUT);
-    ClusterView view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
+    ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
     print(view, context.output(), all);
     return view.problems().isEmpty() ? ExitCodes.OK : ExitCodes.FAILED;
   }
 
-  private ClusterView probeLocal() throws IOException, InterruptedException {
+  private ClusterHealth probeLocal() throws IOException, InterruptedException {
     LocalCluster cluster = LocalCluster.open(context.home());
-    List<ClusterView.Broker> brokers = ClusterProbe.brokersOf(cluster);
+    List<ClusterHealth.Broker> brokers = ClusterProbe.brokersOf(cluster);
     if (brokers.stream().noneMatch(broker -> broker.state() == ProcessState.RUNNING)) {
-      return new ClusterView(brokers, Map.of(), Map.of(), Map.of(), null);
+      return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
     }
     try (MillraceClient client = cluster.connect(ClusterProbe.REQUEST_TIMEOUT)) {
       return probe(client, brokers);
     }
   }
 
-  private ClusterView probeRemote(ConnectOptions connect) throws InterruptedException {
+  private ClusterHealth probeRemote(ConnectOptions connect) throws InterruptedException {
     try (MillraceClient client = connect.connect(context)) {
       var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
-      if (cluster.brokers().isEmpty()) {
-        throw new CommandException(
-            "the broker has no cluster metadata yet; start a majority of the brokers");
-      }
-      var brokers = new ArrayList<ClusterView.Broker>();
-      for (var broker : cluster.brokers()) {
-        String address = broker.host() + ":" + broker.port();
-        brokers.add(new ClusterView.Broker(broker.id(), address, ProcessState.RUNNING));
-      }
-      return probe(client, brokers);
+      return probe(client, ClusterHealth.brokersOf(cluster));
     }
   }
 
-  private static ClusterView probe(MillraceClient client, List<ClusterView.Broker> brokers)
+  private static ClusterHealth probe(MillraceClient client, List<ClusterHealth.Broker> brokers)
       throws InterruptedException {
     return new ClusterProbe(client, brokers)
         .await(SETTLE_TIME, view -> !view.allResponded() || view.problems().isEmpty());
   }
 
-  static void print(ClusterView view, Output output, boolean all) {
+  static void print(ClusterHealth view, Output output, boolean all) {
     List<RaftGroupView> groups = view.groups();
     boolean summarize = output.isTable() && !all && groups.size() > MAX_ROWS;
     var fields = new LinkedHashMap<String, Object>();
@@ -119,12 +111,12 @@ final class StatusCommand implements Callable<Integer> {
     }
   }
 
-  private static Rows brokerRows(ClusterView view, boolean table) {
+  private static Rows brokerRows(ClusterHealth view, boolean table) {
     String uptimeColumn = table ? "uptime" : "uptimeMillis";
     var rows =
         Rows.of("broker", "state", "address", "pid", uptimeColumn, "replicas", "leads", "note");
     Map<Integer, Long> leaders = countLeaders(view.groups());
-    for (ClusterView.Broker broker : view.brokers()) {
+    for (ClusterHealth.Broker broker : view.brokers()) {
       Optional<BrokerStatusResponse> status = view.status(broker.id());
       Optional<Long> uptime = status.map(BrokerStatusResponse::getUptimeMillis);
       boolean unreachable = status.isEmpty() && broker.state() == ProcessState.RUNNING;
@@ -141,7 +133,7 @@ final class StatusCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static Rows partitionRows(ClusterView view, List<RaftGroupView> groups) {
+  private static Rows partitionRows(ClusterHealth view, List<RaftGroupView> groups) {
     var rows =
         Rows.of(
             "topic",
@@ -170,7 +162,7 @@ final class StatusCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static Rows topicRows(ClusterView view) {
+  private static Rows topicRows(ClusterHealth view) {
     var rows = Rows.of("topic", "partitions", "leadersPerBroker", "maxLag", "unhealthy");
     var topics = view.groups().stream().collect(Collectors.groupingBy(RaftGroupView::topic));
     for (List<RaftGroupView> groups : new TreeMap<>(topics).values()) {
@@ -191,10 +183,10 @@ final class StatusCommand implements Callable<Integer> {
         .collect(Collectors.groupingBy(RaftGroupView::leaderId, Collectors.counting()));
   }
 
-  private static Rows faultRows(ClusterView view) {
+  private static Rows faultRows(ClusterHealth view) {
     var rows =
         Rows.of("broker", "from", "to", "dropped", "latencyMillis", "jitterMillis", "lossPercent");
-    for (ClusterView.Fault fault : view.faults()) {
+    for (ClusterHealth.Fault fault : view.faults()) {
       FlowFaults flow = fault.flow();
       rows.add(
           fault.broker(),
@@ -208,7 +200,7 @@ final class StatusCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static Rows lossRows(ClusterView view) {
+  private static Rows lossRows(ClusterHealth view) {
     var rows = Rows.of("partition", "loss");
     for (PossibleLoss loss : view.acceptedLosses()) {
       String partition = loss.getTopic() + "/" + loss.getPartition();

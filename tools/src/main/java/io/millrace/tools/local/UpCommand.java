@@ -1,8 +1,8 @@
 package io.millrace.tools.local;
 
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.util.LinkedHashMap;

@@ -3,6 +3,6 @@
  *
  * <p>Start at {@link io.millrace.tools.local.LocalCluster}, which runs brokers on this machine,
  * each as a {@code BrokerProcess}. {@code ClusterProbe} collects the brokers' status into a {@code
- * ClusterView}, and {@code RaftGroupView} decides whether a partition is healthy.
+ * ClusterHealth}, and {@code RaftGroupView} decides whether a partition is healthy.
  */
 package io.millrace.tools.local;

@@ -1,7 +1,7 @@
 package io.millrace.tools.partition;
 
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import java.time.Duration;
 import picocli.CommandLine.Option;

@@ -1,9 +1,9 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;
 import io.millrace.tools.cli.Stopwatch;

@@ -1,10 +1,10 @@
 package io.millrace.tools.records;
 
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;

@@ -2,7 +2,7 @@ package io.millrace.tools.topic;
 
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.cli.Formats;
+import io.millrace.client.internal.inspect.Formats;
 
 /** Describes a topic's retention for {@code topic describe}. */
 final class RetentionSummary {

@@ -1,10 +1,10 @@
 package io.millrace.tools.where;
 
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetRange;
-import io.millrace.tools.cli.Formats;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;

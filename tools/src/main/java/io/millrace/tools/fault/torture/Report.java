@@ -1,6 +1,6 @@
 package io.millrace.tools.fault.torture;
 
-import io.millrace.tools.cli.Formats;
+import io.millrace.client.internal.inspect.Formats;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

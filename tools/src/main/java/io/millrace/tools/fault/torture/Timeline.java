@@ -1,6 +1,6 @@
 package io.millrace.tools.fault.torture;
 
-import io.millrace.tools.cli.Formats;
+import io.millrace.client.internal.inspect.Formats;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;

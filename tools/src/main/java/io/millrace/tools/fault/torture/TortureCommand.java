@@ -1,9 +1,9 @@
 package io.millrace.tools.fault.torture;
 
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Formats;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;

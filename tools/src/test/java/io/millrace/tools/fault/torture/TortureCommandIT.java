@@ -2,12 +2,12 @@ package io.millrace.tools.fault.torture;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.tools.FreePorts;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.local.LocalCluster;
-import io.millrace.tools.local.ProcessState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,4 +1,4 @@
-package io.millrace.tools.local;
+package io.millrace.client.internal.inspect;
 
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaInfo;
@@ -18,7 +18,7 @@ import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
 /** Compares the replicas of a partition, or of the metadata group, with their assignment. */
-final class RaftGroupView {
+public final class RaftGroupView {
   /** The incarnation that the metadata holds for an initial voter until it registers. */
   private static final String UNREGISTERED = new UUID(0, 0).toString();
 
@@ -49,33 +49,38 @@ final class RaftGroupView {
     }
   }
 
-  String topic() {
+  public String topic() {
     return topic;
   }
 
-  int partition() {
+  public int partition() {
     return partition;
   }
 
-  boolean isMetadata() {
-    return topic.equals(ClusterView.METADATA);
+  public boolean isMetadata() {
+    return topic.equals(ClusterHealth.METADATA);
   }
 
   /** Returns the leader's broker id, or null if there is no leader. */
-  Integer leaderId() {
+  public Integer leaderId() {
     return leaderId;
   }
 
-  Optional<ReplicaStatus> leader() {
+  public Optional<ReplicaStatus> leader() {
     return Optional.ofNullable(leaderId).map(replicas::get);
   }
 
-  long term() {
+  /** Returns the state of a broker's replica, if the broker has reported it. */
+  public Optional<ReplicaStatus> replica(int broker) {
+    return Optional.ofNullable(replicas.get(broker));
+  }
+
+  public long term() {
     return replicas.values().stream().mapToLong(ReplicaStatus::getTerm).max().orElse(0);
   }
 
   /** Returns the brokers that have a replica or should have one, in ascending order. */
-  List<Integer> brokers() {
+  public List<Integer> brokers() {
     var brokers = new TreeSet<>(replicas.keySet());
     assignment.forEach(info -> brokers.add(info.getBroker()));
     return List.copyOf(brokers);
@@ -84,7 +89,7 @@ final class RaftGroupView {
   /**
    * Returns the lag of each of {@link #brokers} in records (metadata: entries); null if unknown.
    */
-  List<Long> lags() {
+  public List<Long> lags() {
     return brokers().stream().map(replicas::get).map(this::lag).toList();
   }
 

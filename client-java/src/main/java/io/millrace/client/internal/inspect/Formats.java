@@ -1,4 +1,4 @@
-package io.millrace.tools.cli;
+package io.millrace.client.internal.inspect;
 
 import java.time.Duration;
 import java.util.Collection;

@@ -1,4 +1,4 @@
-package io.millrace.tools.local;
+package io.millrace.client.internal.inspect;
 
 /** The state of a broker's operating system process. */
 public enum ProcessState {

@@ -3,6 +3,8 @@ package io.millrace.tools.local;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
@@ -27,7 +29,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each test starts from a healthy cluster of three brokers, in which broker 2 leads everything. */
-class ClusterViewTest {
+class ClusterHealthTest {
   private final Map<Integer, BrokerStatusResponse.Builder> statuses = new TreeMap<>();
   private final MetadataResponse.Builder metadata =
       MetadataResponse.newBuilder().setMetadataLeader(2);
@@ -35,14 +37,14 @@ class ClusterViewTest {
       metadata.addTopicsBuilder().setName("orders").addPartitionsBuilder();
   private final Map<Integer, MetadataResponse> staleMetadata = new HashMap<>();
   private final Map<Integer, String> errors = new HashMap<>();
-  private final List<ClusterView.Broker> brokers = new ArrayList<>();
-  private ClusterView baseline;
+  private final List<ClusterHealth.Broker> brokers = new ArrayList<>();
+  private ClusterHealth baseline;
 
   @BeforeEach
   void createHealthyCluster() {
     metadata.getContextBuilder().setMetadataIndex(9);
     for (int id = 1; id <= 3; id++) {
-      brokers.add(new ClusterView.Broker(id, "h:" + id, ProcessState.RUNNING));
+      brokers.add(new ClusterHealth.Broker(id, "h:" + id, ProcessState.RUNNING));
       metadata.addBrokersBuilder().setId(id).setIncarnation("first").setReachable(true);
       metadata.addMetadataReplicasBuilder().setBroker(id);
       assignment.addReplicasBuilder().setBroker(id);
@@ -72,14 +74,14 @@ class ClusterViewTest {
     return statuses.get(broker).getReplicasBuilder(1);
   }
 
-  private ClusterView view() {
+  private ClusterHealth view() {
     var responses = new TreeMap<Integer, BrokerStatusResponse>();
     var known = new TreeMap<>(staleMetadata);
     for (int id : statuses.keySet()) {
       responses.put(id, statuses.get(id).build());
       known.putIfAbsent(id, metadata.build());
     }
-    return new ClusterView(brokers, responses, known, errors, baseline);
+    return new ClusterHealth(brokers, responses, known, errors, baseline);
   }
 
   private List<String> table(boolean all) {

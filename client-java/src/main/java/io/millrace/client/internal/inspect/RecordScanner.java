@@ -1,10 +1,12 @@
-package io.millrace.tools.cli;
+package io.millrace.client.internal.inspect;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -56,13 +58,14 @@ public final class RecordScanner implements AutoCloseable {
   /**
    * Returns the next record, or null at the end of the scan.
    *
-   * @throws CommandException if no record arrives in time
+   * @throws MillraceException if no record arrives in time
    */
   public ConsumerRecord<byte[], byte[]> next(Duration timeout) {
     ConsumerRecord<byte[], byte[]> record = poll(timeout);
     if (record == null && !isDone()) {
-      throw new CommandException(
-          "no record arrived within %s: %s", Formats.millis(timeout.toMillis()), reader.health());
+      throw new MillraceException(
+          ErrorCode.NOT_READY,
+          "no record arrived within " + Formats.duration(timeout) + ": " + reader.health());
     }
     return record;
   }

@@ -1,5 +1,11 @@
-package io.millrace.tools.local;
+package io.millrace.client.internal.inspect;
 
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DiskStatus;
@@ -10,31 +16,33 @@ import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.cli.Formats;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 
-/** The state of a cluster, assembled from one round of responses. Performs no I/O. */
-final class ClusterView {
+/** The state of a cluster, assembled from one round of responses. Immutable. */
+public final class ClusterHealth {
   /** The metadata group is listed as a partition with this name, which no topic can have. */
-  static final String METADATA = "(metadata)";
+  public static final String METADATA = "(metadata)";
 
   /** A broker to query. Brokers on other machines are assumed to be running. */
-  record Broker(int id, String address, ProcessState state) {}
+  public record Broker(int id, String address, ProcessState state) {}
 
   /** A network fault that {@code broker} injects in one direction of a link. */
-  record Fault(int broker, int from, int to, FlowFaults flow) {}
+  public record Fault(int broker, int from, int to, FlowFaults flow) {}
 
   private final List<Broker> brokers;
   private final Map<Integer, BrokerStatusResponse> statuses;
   private final Map<Integer, MetadataResponse> metadataByBroker;
   private final Map<Integer, String> errors;
-  private final ClusterView baseline;
+  private final Map<String, Map<Integer, RaftGroupView>> baselineGroups;
   private final MetadataResponse metadata;
   private final Map<String, Map<Integer, RaftGroupView>> groups = new TreeMap<>();
 
@@ -44,17 +52,17 @@ final class ClusterView {
    * @param errors why a broker's status or metadata is missing
    * @param baseline an earlier view for {@link RaftGroupView#problems}, or null
    */
-  ClusterView(
+  public ClusterHealth(
       List<Broker> brokers,
       Map<Integer, BrokerStatusResponse> statuses,
       Map<Integer, MetadataResponse> metadataByBroker,
       Map<Integer, String> errors,
-      ClusterView baseline) {
+      ClusterHealth baseline) {
     this.brokers = brokers;
     this.statuses = statuses;
     this.metadataByBroker = metadataByBroker;
     this.errors = errors;
-    this.baseline = baseline == null ? this : baseline;
+    this.baselineGroups = baseline == null ? groups : baseline.groups;
     // An isolated broker keeps serving stale metadata, so only the newest version is trusted.
     this.metadata =
         metadataByBroker.values().stream()
@@ -68,6 +76,54 @@ final class ClusterView {
       }
     }
     statuses.forEach(this::addReplicas);
+  }
+
+  /** Queries all running brokers at once. A failed request becomes that broker's problem. */
+  public static CompletableFuture<ClusterHealth> probe(
+      Admin admin, List<Broker> brokers, ClusterHealth baseline) {
+    var statusCalls = new HashMap<Integer, CompletableFuture<BrokerStatusResponse>>();
+    var metadataCalls = new HashMap<Integer, CompletableFuture<MetadataResponse>>();
+    for (Broker broker : brokers) {
+      if (broker.state() == ProcessState.RUNNING) {
+        statusCalls.put(broker.id(), ClusterOperations.of(admin).brokerStatus(broker.id()));
+        metadataCalls.put(broker.id(), ClusterOperations.of(admin).brokerMetadata(broker.id()));
+      }
+    }
+    var errors = new HashMap<Integer, String>();
+    return CompletableFuture.allOf(Futures.all(statusCalls), Futures.all(metadataCalls))
+        .handle(
+            (done, collectedBelow) ->
+                new ClusterHealth(
+                    brokers,
+                    collect(statusCalls, errors),
+                    collect(metadataCalls, errors),
+                    errors,
+                    baseline));
+  }
+
+  private static <T> Map<Integer, T> collect(
+      Map<Integer, CompletableFuture<T>> completed, Map<Integer, String> errors) {
+    var responses = new TreeMap<Integer, T>();
+    for (var call : completed.entrySet()) {
+      try {
+        responses.put(call.getKey(), call.getValue().join());
+      } catch (CompletionException e) {
+        errors.putIfAbsent(call.getKey(), e.getCause().getMessage());
+      }
+    }
+    return responses;
+  }
+
+  /** Lists the registered brokers of a cluster whose processes cannot be observed. */
+  public static List<Broker> brokersOf(ClusterDescription cluster) {
+    if (cluster.brokers().isEmpty()) {
+      throw new MillraceException(
+          ErrorCode.NOT_READY,
+          "the broker has no cluster metadata yet; start a majority of the brokers");
+    }
+    return cluster.brokers().stream()
+        .map(each -> new Broker(each.id(), each.host() + ":" + each.port(), ProcessState.RUNNING))
+        .toList();
   }
 
   private void addReplicas(int broker, BrokerStatusResponse status) {
@@ -86,32 +142,36 @@ final class ClusterView {
         .computeIfAbsent(partition, number -> new RaftGroupView(topic, partition));
   }
 
-  List<Broker> brokers() {
+  public List<Broker> brokers() {
     return brokers;
   }
 
-  Optional<BrokerStatusResponse> status(int broker) {
+  public Optional<BrokerStatusResponse> status(int broker) {
     return Optional.ofNullable(statuses.get(broker));
   }
 
-  Optional<BrokerInfo> registration(int broker) {
+  public Optional<BrokerInfo> registration(int broker) {
     return metadata.getBrokersList().stream().filter(info -> info.getId() == broker).findFirst();
   }
 
-  static boolean isDrained(BrokerInfo broker) {
+  public static boolean isDrained(BrokerInfo broker) {
     return broker.getDraining() && broker.getReplicas() == 0 && !broker.getMetadataVoter();
   }
 
   /** Returns the metadata group, followed by the partitions in order. */
-  List<RaftGroupView> groups() {
+  public List<RaftGroupView> groups() {
     return groups.values().stream().flatMap(topic -> topic.values().stream()).toList();
   }
 
-  List<PossibleLoss> acceptedLosses() {
+  public List<TopicInfo> topics() {
+    return metadata.getTopicsList();
+  }
+
+  public List<PossibleLoss> acceptedLosses() {
     return metadata.getLossesList();
   }
 
-  List<Fault> faults() {
+  public List<Fault> faults() {
     var faults = new ArrayList<Fault>();
     for (int broker : statuses.keySet()) {
       for (PeerFaults link : statuses.get(broker).getNetworkFaultsList()) {
@@ -123,12 +183,12 @@ final class ClusterView {
     return faults;
   }
 
-  boolean allResponded() {
+  public boolean allResponded() {
     return statuses.size() == brokers.size();
   }
 
   /** Returns all problems. If there are none, every replica is present, voting and in sync. */
-  List<String> problems() {
+  public List<String> problems() {
     var problems = new ArrayList<String>();
     for (Broker broker : brokers) {
       problem(broker).ifPresent(problem -> problems.add("broker " + broker.id() + ": " + problem));
@@ -139,13 +199,13 @@ final class ClusterView {
     return problems;
   }
 
-  List<String> problems(RaftGroupView group) {
-    var earlier = baseline.groups.getOrDefault(group.topic(), Map.of());
+  public List<String> problems(RaftGroupView group) {
+    var earlier = baselineGroups.getOrDefault(group.topic(), Map.of());
     return group.problems(statuses.keySet(), earlier.getOrDefault(group.partition(), group));
   }
 
   /** Returns the most serious problem of a broker, if it has any. */
-  Optional<String> problem(Broker broker) {
+  public Optional<String> problem(Broker broker) {
     int id = broker.id();
     return switch (broker.state()) {
       case DOWN -> Optional.of("start it with: bin/millrace cluster start " + id);
@@ -202,7 +262,7 @@ final class ClusterView {
         : Optional.empty();
   }
 
-  List<String> metadataProblems() {
+  public List<String> metadataProblems() {
     return metadata.getBrokersCount() == 0 ? List.of("no broker has the metadata") : List.of();
   }
 
@@ -210,7 +270,7 @@ final class ClusterView {
    * Returns the reasons why the running brokers do not form a cluster yet. Returns none while
    * injected faults drop traffic, because waiting would not help.
    */
-  List<String> startupProblems() {
+  public List<String> startupProblems() {
     if (faults().stream().anyMatch(fault -> fault.flow().getDropped())) {
       return List.of();
     }
