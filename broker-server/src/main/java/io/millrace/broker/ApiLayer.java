@@ -30,6 +30,7 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.BarrierProgressRequest;
 import java.util.function.BooleanSupplier;
 import org.slf4j.LoggerFactory;
 
@@ -117,6 +118,11 @@ final class ApiLayer {
             context.readPool,
             LIMITS)
         .register(routes);
+    routes.add(
+        ApiKind.BARRIER_PROGRESS,
+        (request, responder) ->
+            responder.respond(
+                partitions.barriers.read(request.header(BarrierProgressRequest.parser()))));
     new PeerApis(
             id,
             raft.transport,

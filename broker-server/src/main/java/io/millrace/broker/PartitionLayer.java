@@ -10,6 +10,8 @@ import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.growth.BarrierProgress;
+import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
@@ -30,8 +32,10 @@ final class PartitionLayer {
   final LeaderTransfers transfers;
   final LocalRaftGroups raftGroups;
   final Reconciler reconciler;
+  final BarrierProgress barriers;
 
   private final ControlLoop reconcilerLoop;
+  private final ControlLoop growthLoop;
   private final ClusterController controller;
   private final RetentionManager retention;
 
@@ -100,11 +104,16 @@ final class PartitionLayer {
         new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);
     raft.metadataGroup.addListener(reconcilerLoop::wake);
+    barriers = new BarrierProgress(self.id(), local, cluster.leaders, new PeerClient(raft.network));
+    growthLoop =
+        new ControlLoop(executors, "growth", new GrowthDriver(metadata, local, barriers)::pass);
+    raft.metadataGroup.addListener(growthLoop::wake);
   }
 
   void start() {
     reconcilerLoop.start();
     controller.start();
+    growthLoop.start();
     retention.start();
     transfers.start();
   }
@@ -112,6 +121,7 @@ final class PartitionLayer {
   /** Stops the tasks that would otherwise reopen or modify replicas during shutdown. */
   void stopBackgroundTasks() {
     controller.close();
+    growthLoop.closeNow();
     reconciler.stop();
     reconcilerLoop.close();
     retention.close();

@@ -192,6 +192,7 @@ public final class PartitionMessages {
         .setFenceEpoch(offsets.fenceEpoch())
         .setHolder(offsets.holder())
         .setSentEnd(progress.fetchedUpTo())
+        .setHold(partition.groups().describeHold(group))
         .setLogStartOffset(progress.logStartOffset())
         .setHighWatermark(progress.highWatermark());
     ProcessedOffsets processed = offsets.processed();

@@ -152,6 +152,7 @@ public final class ProduceHandler implements RequestHandler {
         batch.getResume(),
         batch.hasRetry()
             ? new AppendOptions.Retry(retry.getAgeMillis(), retry.getCreatedMillis())
-            : null);
+            : null,
+        batch.getPartitionCount());
   }
 }

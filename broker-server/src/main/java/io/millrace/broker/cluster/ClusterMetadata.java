@@ -174,11 +174,25 @@ public final class ClusterMetadata implements MetadataService {
   public CompletableFuture<AlterTopicResponse> alterTopic(AlterTopicRequest request) {
     String name = request.getName();
     var command = MetadataCommands.alterTopic(name, request.getTopicId(), request.getChanges());
-    return submitAndApply(command, deadline(request.getContext()))
-        .thenApply(result -> alterResponse(name, result));
+    long deadline = deadline(request.getContext());
+    int partitions = request.getChanges().getPartitions();
+    return submitAndApply(command, deadline)
+        .thenCompose(result -> awaitPartitions(name, partitions, result, deadline))
+        .thenApply(result -> alterResponse(name, partitions, result));
   }
 
-  private AlterTopicResponse alterResponse(String name, MetadataResult result) {
+  private CompletableFuture<MetadataResult> awaitPartitions(
+      String name, int partitions, MetadataResult result, long deadline) {
+    return await(() -> !MetadataResults.isDone(result) || !hasFewer(name, partitions), deadline)
+        .thenApply(met -> result);
+  }
+
+  private boolean hasFewer(String name, int partitions) {
+    TopicEntry topic = state().topic(name);
+    return topic != null && topic.settings().getPartitions() < partitions;
+  }
+
+  private AlterTopicResponse alterResponse(String name, int partitions, MetadataResult result) {
     var response = AlterTopicResponse.newBuilder().setContext(context(result));
     if (MetadataResults.isDone(result)) {
       MetadataState state = state();
@@ -188,6 +202,9 @@ public final class ClusterMetadata implements MetadataService {
       } else if (topic == null) {
         response.setContext(
             context(ErrorCode.UNKNOWN_TOPIC, "topic " + name + " was changed and then deleted"));
+      } else if (topic.settings().getPartitions() < partitions) {
+        response.setContext(
+            inProgress(name, "changed", "it grows only once all partitions have a leader"));
       } else {
         response.setTopic(describer.describe(topic));
       }

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.CreateTopic;
 import io.millrace.broker.cluster.message.DeleteTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
@@ -67,6 +68,8 @@ final class CommandPreparer {
   synchronized void release(MetadataCommand command) {
     if (command.hasCreateTopic()) {
       inFlight.remove(Uuids.of(command.getCreateTopic().getId()));
+    } else if (command.hasAlterTopic()) {
+      inFlight.remove(Uuids.of(command.getAlterTopic().getId()));
     }
   }
 
@@ -106,20 +109,30 @@ final class CommandPreparer {
     if (existing != null && !existing.id().equals(id) && group.isFresh()) {
       throw CommandRejectedException.topicExists(existing);
     }
-    List<Integer> brokers =
-        state.brokers().stream().filter(b -> !b.draining()).map(BrokerEntry::id).toList();
+    List<Integer> brokers = eligibleBrokers(state);
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     checkInitialVoters(state, create.getSettings().getReplicas(), brokers.size(), up.size());
     TopicSettings settings = TopicSettingsRules.withDefaults(create.getSettings(), brokers.size());
+    create.setSettings(settings).clearAssignments().addAllAssignments(assign(state, id, settings));
+  }
+
+  private static List<Integer> eligibleBrokers(MetadataState state) {
+    return state.brokers().stream().filter(b -> !b.draining()).map(BrokerEntry::id).toList();
+  }
+
+  /** Chooses brokers for as many new partitions as the settings specify. */
+  private List<PartitionAssignment> assign(MetadataState state, UUID id, TopicSettings settings) {
+    List<Integer> brokers = eligibleBrokers(state);
+    List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     TopicSettingsRules.checkBrokers(settings.getReplicas(), brokers.size(), up.size());
 
     List<Integer> responsive = up.stream().filter(b -> !liveness.isSuspected(b)).toList();
     List<Integer> targets = responsive.size() < settings.getReplicas() ? up : responsive;
     List<Integer> down = brokers.stream().filter(b -> !up.contains(b)).toList();
-    create.setSettings(settings).clearAssignments();
-    for (List<Integer> replicas : place(state, id, settings, targets, down)) {
-      create.addAssignmentsBuilder().addAllReplicas(MetadataCommands.assign(state, replicas));
-    }
+    return place(state, id, settings, targets, down).stream()
+        .map(replicas -> MetadataCommands.assign(state, replicas))
+        .map(replicas -> PartitionAssignment.newBuilder().addAllReplicas(replicas).build())
+        .toList();
   }
 
   /**
@@ -167,6 +180,25 @@ final class CommandPreparer {
     TopicChanges changes = TopicSettingsRules.completeChanges(topic.settings(), alter.getChanges());
     TopicSettingsRules.checkChanges(topic.settings(), changes);
     alter.setId(Uuids.toBytes(topic.id())).setChanges(changes);
+    if (changes.hasPartitions()) {
+      prepareGrowth(topic, alter);
+    }
+  }
+
+  private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
+    MetadataState state = group.state();
+    if (state.featureLevel() < MetadataState.MAX_FEATURE_LEVEL) {
+      throw new CommandRejectedException(
+          ErrorCode.NOT_READY,
+          "adding partitions needs feature level %d, but the cluster is at %d; upgrade all brokers",
+          MetadataState.MAX_FEATURE_LEVEL,
+          state.featureLevel());
+    }
+    int added = alter.getChanges().getPartitions() - topic.partitions().size();
+    if (added > 0) {
+      TopicSettings settings = topic.settings().toBuilder().setPartitions(added).build();
+      alter.clearAdded().addAllAdded(assign(state, topic.id(), settings));
+    }
   }
 
   private void prepareDelete(DeleteTopic.Builder delete) {

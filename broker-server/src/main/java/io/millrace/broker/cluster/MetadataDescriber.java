@@ -145,8 +145,9 @@ final class MetadataDescriber {
             .setName(topic.name())
             .setId(Uuids.toBytes(topic.id()))
             .setSettings(topic.settings())
+            .setPendingPartitions(topic.pendingPartitions())
             .setDurability(Durability.describe(topic.settings()));
-    for (int p = 0; p < topic.partitions().size(); p++) {
+    for (int p = 0; p < topic.settings().getPartitions(); p++) {
       LeaderDirectory.Leader leader = leaders.leader(topic.id(), p);
       PartitionInfo.Builder partition =
           PartitionInfo.newBuilder()

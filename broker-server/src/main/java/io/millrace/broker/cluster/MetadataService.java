@@ -56,7 +56,10 @@ public interface MetadataService {
    */
   CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest request);
 
-  /** Commits new topic settings. Brokers apply them asynchronously. */
+  /**
+   * Commits new topic settings. Brokers apply them asynchronously. Waits until added partitions are
+   * usable, and returns {@code IN_PROGRESS} if that wait times out.
+   */
   CompletableFuture<AlterTopicResponse> alterTopic(AlterTopicRequest request);
 
   /** Commits the deletion of a topic. Brokers remove its replicas asynchronously. */

@@ -265,7 +265,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     if (state != seen) {
       List<ClusterTopics.Topic> topics = new ArrayList<>();
       for (TopicEntry topic : state.topics()) {
-        topics.add(new ClusterTopics.Topic(topic.id(), topic.name(), topic.partitions().size()));
+        topics.add(
+            new ClusterTopics.Topic(topic.id(), topic.name(), topic.settings().getPartitions()));
       }
       ClusterTopics now = ClusterTopics.of(topics);
       view =

@@ -6,8 +6,14 @@ package io.millrace.broker.partition;
  * @param expectedTerm the required leader term, or 0 for any
  * @param resume true if the producer has no other unresolved batch here and may skip sequences
  * @param retry null unless an earlier attempt may have stored the batch
+ * @param partitionCount the count with which the keys were routed, or 0 to ignore barriers
  */
-public record AppendOptions(long expectedTerm, boolean resume, Retry retry) {
+public record AppendOptions(long expectedTerm, boolean resume, Retry retry, int partitionCount) {
+
+  /** Creates the options of a producer that does not reroute its records when the topic grows. */
+  public AppendOptions(long expectedTerm, boolean resume, Retry retry) {
+    this(expectedTerm, resume, retry, 0);
+  }
 
   /**
    * When a retried batch was created. The age is correct even if the producer's clock is wrong. The

@@ -58,7 +58,12 @@ final class FetchAttempt {
       }
       partition.groups().fetched(params.group(), target.claimEpoch(), target.position());
     }
-    return partition.checkRead(target.position(), target.lastFetchedTerm());
+    ReadCheck check = partition.checkRead(target.position(), target.lastFetchedTerm());
+    if (check instanceof ReadCheck.Ready readable) {
+      long end = partition.groups().fetchLimit(params.group(), readable.endOffset());
+      return target.position() < end ? new ReadCheck.Ready(end) : new ReadCheck.Wait();
+    }
+    return check;
   }
 
   boolean mayComplete() {

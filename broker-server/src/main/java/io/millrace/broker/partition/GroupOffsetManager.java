@@ -70,6 +70,7 @@ public final class GroupOffsetManager {
   private final GroupCommandBatcher batcher;
   private final LogTimeline timeline = new LogTimeline();
   private final Map<String, FetchPosition> fetchPositions = new ConcurrentHashMap<>();
+  private final Map<String, BarrierHold> holds = new ConcurrentHashMap<>();
 
   GroupOffsetManager(
       Partition partition,
@@ -224,6 +225,29 @@ public final class GroupOffsetManager {
     return processed == null ? to - from : processed.countUnprocessed(from, to);
   }
 
+  /** Returns the lowest offset in the log that the group has not committed. */
+  public long firstUnprocessed(String group) {
+    ProcessedOffsets processed = offsets(group).processed();
+    long start = partition.logStartOffset();
+    return processed == null ? start : processed.firstUnprocessed(start);
+  }
+
+  /** Applies {@link BarrierHold#limit} to a fetch. A fetch without a group is never limited. */
+  public long fetchLimit(String group, long end) {
+    if (group.isEmpty() || partition.barriers().newest() == 0) {
+      return end;
+    }
+    return holds
+        .computeIfAbsent(group, name -> new BarrierHold(partition, name, 0, partition::wakeFetches))
+        .limit(end);
+  }
+
+  /** Explains why records are withheld from the group, or returns an empty string. */
+  public String describeHold(String group) {
+    BarrierHold hold = holds.get(group);
+    return hold == null ? "" : hold.describe();
+  }
+
   /** Returns the group's progress, with an error unless a majority confirms that it is current. */
   public Progress read(String group) {
     PartitionError notLeader = partition.checkLeader();
@@ -283,7 +307,10 @@ public final class GroupOffsetManager {
       }
       CommitCommand commit = command.getCommit();
       boolean fences = !command.hasCommit() || commit.getFenceEpoch() != 0 || commit.getRelease();
-      claimEnded |= fences && outcomes.get(i).accepted();
+      if (fences && outcomes.get(i).accepted()) {
+        claimEnded = true;
+        holds.remove(command.getGroup()); // The group's offsets may be reset between claims.
+      }
     }
     return claimEnded;
   }

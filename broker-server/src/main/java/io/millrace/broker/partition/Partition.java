@@ -10,6 +10,7 @@ import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
 import io.millrace.broker.state.PartitionState;
@@ -64,6 +65,7 @@ public final class Partition implements ReplicaStateMachine {
   private final Sequencer sequencer;
   private final GroupOffsetManager groups;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
+  private final Set<BarrierHold> holdsToCheck = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean retentionInFlight = new AtomicBoolean();
   private volatile PartitionError stopReason;
 
@@ -154,6 +156,11 @@ public final class Partition implements ReplicaStateMachine {
     }
   }
 
+  /** On the leader, appends a barrier. The caller repeats this until {@link #barriers} has it. */
+  public void appendBarrier(int partitionCount) {
+    sequencer.appendBarrier(partitionCount, this::logIfFailed);
+  }
+
   /** On the leader, appends an entry that has no effect. */
   public void appendNoOp() {
     sequencer.moveLogStart(logStartOffset, this::logIfFailed);
@@ -168,7 +175,7 @@ public final class Partition implements ReplicaStateMachine {
 
   private void logIfFailed(PartitionError error) {
     if (error != null) {
-      LOG.debug("Did not move the log start offset of {}", error.message());
+      LOG.debug("Did not append a control entry to {}", error.message());
     }
   }
 
@@ -299,6 +306,10 @@ public final class Partition implements ReplicaStateMachine {
     waiters.remove(waiter);
   }
 
+  void wakeFetches() {
+    waiters.forEach(FetchWaiter::stateChanged);
+  }
+
   int waiterCount() {
     return waiters.size();
   }
@@ -337,6 +348,9 @@ public final class Partition implements ReplicaStateMachine {
       state.advanceLogStart(moved.logStartOffset());
       environment.counters().add(Counter.RECORDS_REMOVED, state.logStartOffset() - logStartOffset);
       logStartOffset = state.logStartOffset();
+    } else if (entry instanceof ControlEntry.Barrier barrier) {
+      state.addBarrier(barrier.partitionCount());
+      sequencer.barrierApplied(barriers().newest());
     } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
@@ -417,6 +431,7 @@ public final class Partition implements ReplicaStateMachine {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
     state.restore(image);
+    sequencer.barrierApplied(barriers().newest());
     appliedTerm = term;
     highWatermark = state.nextOffset();
     notifiedHighWatermark = highWatermark;
@@ -473,6 +488,15 @@ public final class Partition implements ReplicaStateMachine {
 
   public PartitionId id() {
     return id;
+  }
+
+  public Barriers barriers() {
+    return state.barriers();
+  }
+
+  /** Returns the live set of holds that await a check. The checker removes them. */
+  public Set<BarrierHold> holdsToCheck() {
+    return holdsToCheck;
   }
 
   public GroupOffsetManager groups() {

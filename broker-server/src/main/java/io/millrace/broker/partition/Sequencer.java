@@ -9,6 +9,7 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Decision;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProducerTable;
+import io.millrace.broker.state.message.BarrierEntry;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -63,6 +64,8 @@ final class Sequencer {
   private final LogClock logClock;
   private final InFlightProposals inFlight;
   private long leaderTerm;
+  private int proposedBarrier;
+  private int appliedBarrier;
   private PartitionError stopReason;
   private CompletableFuture<Void> drained;
 
@@ -135,6 +138,15 @@ final class Sequencer {
   void appendGroupCommands(
       ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<PartitionError> done) {
     command(entry, false, outcomes, done);
+  }
+
+  /** Proposes a barrier. From now on, no batch with a lower partition count is accepted. */
+  void appendBarrier(int partitionCount, Consumer<PartitionError> done) {
+    synchronized (stateLock) {
+      proposedBarrier = Math.max(proposedBarrier, partitionCount);
+    }
+    BarrierEntry barrier = BarrierEntry.newBuilder().setPartitionCount(partitionCount).build();
+    command(ControlBatch.encode(ControlType.BARRIER, barrier), false, null, done);
   }
 
   private void command(
@@ -216,6 +228,9 @@ final class Sequencer {
         expireIdleProducers(proposals);
       }
     }
+    if (error == null && options.partitionCount() != 0) {
+      error = checkPartitionCount(options.partitionCount());
+    }
     if (error == null) {
       error = inFlight.admit(batch.remaining());
     }
@@ -233,6 +248,18 @@ final class Sequencer {
     }
     counters.increment(Counter.BATCHES_PROPOSED);
     return null;
+  }
+
+  /**
+   * STALE_PARTITION_COUNT lets the producer send the records elsewhere, so it must prove that no
+   * attempt has stored the batch or ever will. That takes a sequence check and a committed barrier.
+   */
+  private PartitionError checkPartitionCount(int count) {
+    if (count < appliedBarrier) {
+      String message = "the topic is growing or has grown from %s to %s partitions";
+      return id.error(ErrorCode.STALE_PARTITION_COUNT, message, count, appliedBarrier);
+    }
+    return count < proposedBarrier ? id.error(ErrorCode.NOT_READY, "the topic is growing") : null;
   }
 
   private PartitionError checkState(long expectedTerm) {
@@ -360,6 +387,12 @@ final class Sequencer {
   void timeApplied(long logTime) {
     synchronized (stateLock) {
       logClock.timeApplied(logTime);
+    }
+  }
+
+  void barrierApplied(int partitionCount) {
+    synchronized (stateLock) {
+      appliedBarrier = partitionCount;
     }
   }
 

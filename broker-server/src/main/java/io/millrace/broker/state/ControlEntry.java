@@ -1,6 +1,7 @@
 package io.millrace.broker.state;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.state.message.BarrierEntry;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
 import io.millrace.broker.state.message.LogStartEntry;
@@ -21,6 +22,9 @@ public sealed interface ControlEntry {
 
   /** Advances the log start offset. A smaller value has no effect. */
   record LogStart(long logStartOffset) implements ControlEntry {}
+
+  /** Adds one of the {@link Barriers}. */
+  record Barrier(int partitionCount) implements ControlEntry {}
 
   /** Removes the producers whose last batch is older than the given log time. */
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}
@@ -45,6 +49,7 @@ public sealed interface ControlEntry {
       return switch (record.type()) {
         case TIME -> new Time(TimeEntry.parseFrom(record.value()).getLogTimeMillis());
         case LOG_START -> new LogStart(LogStartEntry.parseFrom(record.value()).getLogStartOffset());
+        case BARRIER -> new Barrier(BarrierEntry.parseFrom(record.value()).getPartitionCount());
         case PRODUCER_EXPIRE ->
             new ProducerExpire(
                 ProducerExpireEntry.parseFrom(record.value()).getIdleSinceBeforeMillis());

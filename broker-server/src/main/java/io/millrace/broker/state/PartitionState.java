@@ -24,6 +24,7 @@ public final class PartitionState<H> {
 
   private final ProducerTable<H> producers;
   private final ConsumerGroupTable groups;
+  private volatile Barriers barriers = Barriers.NONE;
   private long nextOffset;
   private long logStartOffset;
   private long logTime;
@@ -59,6 +60,15 @@ public final class PartitionState<H> {
     return baseOffset;
   }
 
+  public void addBarrier(int partitionCount) {
+    barriers = barriers.with(partitionCount, nextOffset);
+  }
+
+  /** Returns the applied barriers. Any thread may call this. */
+  public Barriers barriers() {
+    return barriers;
+  }
+
   public void advanceLogTime(long millis) {
     logTime = Math.max(logTime, millis);
   }
@@ -90,6 +100,7 @@ public final class PartitionState<H> {
     return PartitionImage.newBuilder()
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
+        .addAllBarriers(barriers.list())
         .setLogStartOffset(logStartOffset)
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
@@ -116,6 +127,7 @@ public final class PartitionState<H> {
               + IMAGE_VERSION_WITH_GROUPS);
     }
     nextOffset = image.getNextOffset();
+    barriers = new Barriers(image.getBarriersList());
     logStartOffset = image.getLogStartOffset();
     logTime = image.getLogTimeMillis();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());

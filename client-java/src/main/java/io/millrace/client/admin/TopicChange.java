@@ -14,6 +14,7 @@ import java.util.Optional;
  */
 public final class TopicChange {
 
+  private final Integer partitions;
   private final Duration retention;
   private final Long retentionBytes;
   private final Long segmentBytes;
@@ -25,6 +26,7 @@ public final class TopicChange {
   private final Duration maxCompactionLag;
 
   private TopicChange(Builder builder) {
+    partitions = builder.partitions;
     retention = builder.retention;
     retentionBytes = builder.retentionBytes;
     segmentBytes = builder.segmentBytes;
@@ -38,6 +40,10 @@ public final class TopicChange {
 
   public static Builder builder() {
     return new Builder();
+  }
+
+  public Optional<Integer> partitions() {
+    return Optional.ofNullable(partitions);
   }
 
   public Optional<Duration> retention() {
@@ -78,6 +84,7 @@ public final class TopicChange {
 
   /** Builds a {@link TopicChange}. Settings that are not set keep their value. Not thread-safe. */
   public static final class Builder {
+    private Integer partitions;
     private Duration retention;
     private Long retentionBytes;
     private Long segmentBytes;
@@ -89,6 +96,18 @@ public final class TopicChange {
     private Duration maxCompactionLag;
 
     private Builder() {}
+
+    /**
+     * Grows the topic to this many partitions. Keys move, but keep their order for producers,
+     * consumer groups and ordered queue groups.
+     *
+     * <p>The change fails with the code INVALID_SETTING if the topic has more partitions or is
+     * compacted. After IN_PROGRESS, the brokers finish it by themselves. Repeating it is safe.
+     */
+    public Builder partitions(int partitions) {
+      this.partitions = partitions;
+      return this;
+    }
 
     public Builder retention(Duration retention) {
       this.retention = retention;

@@ -10,6 +10,7 @@ import java.util.UUID;
  *
  * @param id distinguishes the topic from an earlier one with the same name
  * @param durability a sentence that explains which failures acknowledged records survive
+ * @param pendingPartitions the number of partitions that are being added and are not listed yet
  */
 public record TopicDescription(
     String name,
@@ -28,6 +29,7 @@ public record TopicDescription(
     Duration minCompactionLag,
     Duration maxCompactionLag,
     String durability,
+    int pendingPartitions,
     List<Partition> partitions) {
 
   /**

@@ -51,7 +51,9 @@ public interface Reader<K, V> extends AutoCloseable {
   void assign(Collection<TopicPartition> partitions);
 
   /**
-   * Replaces the assignment with all partitions of a topic and returns them. Waits for metadata.
+   * Replaces the assignment with all partitions of a topic and returns them. Waits for metadata. If
+   * the topic grows, {@link #poll} adds the new partitions and reads them from the beginning. It
+   * does not order records across partitions.
    *
    * @throws UnknownTopicException if the topic does not exist
    */

@@ -15,7 +15,8 @@ import java.util.concurrent.CompletableFuture;
  * }</pre>
  *
  * <p><b>Ordering.</b> The records that one thread sends to one partition are stored in order and
- * without duplicates, even when they are retried (the idempotent producer of KIP-98).
+ * without duplicates, even when they are retried (the idempotent producer of KIP-98). When a topic
+ * grows, unsent records are routed again. They keep their order per key and per explicit partition.
  *
  * <p><b>Errors.</b> A failed future holds a {@link io.millrace.common.MillraceException}. Its
  * {@code outcome()} is NOT_DONE if the record was certainly not stored, and UNKNOWN if it may have

@@ -22,7 +22,9 @@ public enum ControlType {
   PRODUCER_EXPIRE(1009),
   /** A command of the metadata group. */
   METADATA(1010),
-  NO_OP(1011);
+  NO_OP(1011),
+  /** Separates the records that were routed with different partition counts. */
+  BARRIER(1012);
 
   private static final int FIRST_CODE = 1000;
   private static final ControlType[] BY_CODE = values();

@@ -4,6 +4,8 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
+import io.millrace.protocol.message.BarrierProgressRequest;
+import io.millrace.protocol.message.BarrierProgressResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimRequest;
@@ -149,7 +151,8 @@ public enum ApiKind {
   REPLICA_FETCH(107, ReplicaFetchRequest.parser(), ReplicaFetchResponse.parser()),
   REPLICA_CHECKPOINT(108, ReplicaCheckpointRequest.parser(), ReplicaCheckpointResponse.parser()),
   PEER_PROOF(110, PeerProofRequest.parser(), PeerProofResponse.parser()),
-  DEAD_LETTER(111, DeadLetterRequest.parser(), DeadLetterResponse.parser());
+  DEAD_LETTER(111, DeadLetterRequest.parser(), DeadLetterResponse.parser()),
+  BARRIER_PROGRESS(115, BarrierProgressRequest.parser(), BarrierProgressResponse.parser());
 
   private static final ApiKind[] BY_CODE = new ApiKind[128];
 

@@ -32,7 +32,8 @@ class ControlBatchTest {
             "1008 GROUP_DELETE",
             "1009 PRODUCER_EXPIRE",
             "1010 METADATA",
-            "1011 NO_OP");
+            "1011 NO_OP",
+            "1012 BARRIER");
     assertThat(List.of(-1, 0, 999, 1012, 1020, 1040, 32767))
         .allSatisfy(code -> assertThat(ControlType.of(code)).isNull());
   }

@@ -144,7 +144,8 @@ class FramesTest {
             "107 REPLICA_FETCH",
             "108 REPLICA_CHECKPOINT",
             "110 PEER_PROOF",
-            "111 DEAD_LETTER");
+            "111 DEAD_LETTER",
+            "115 BARRIER_PROGRESS");
     for (ApiKind kind : ApiKind.values()) {
       assertThat(ApiKind.of(kind.code())).isSameAs(kind);
     }

@@ -8,6 +8,7 @@ import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.raft.message.GroupConfiguration;
+import io.millrace.broker.state.message.BarrierEntry;
 import io.millrace.broker.state.message.GroupCommandsEntry;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.broker.state.message.ProducerExpireEntry;
@@ -38,6 +39,7 @@ record ControlContent(String type, Map<String, Object> fields) {
           case SEGMENT_HEADER -> fields(reader.header());
           case SEGMENT_FOOTER -> fields(reader.footer());
           case CONF -> fields(GroupConfiguration.parseFrom(value));
+          case BARRIER -> fields(BarrierEntry.parseFrom(value));
           case TIME -> fields(TimeEntry.parseFrom(value));
           case LOG_START -> fields(LogStartEntry.parseFrom(value));
           case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));

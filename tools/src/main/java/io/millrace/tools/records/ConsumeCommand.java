@@ -155,7 +155,11 @@ public final class ConsumeCommand implements Callable<Integer> {
       List<TopicPartition> selected = selectPartitions(client.admin());
       // Look up the end before the start, so that --from latest without --follow prints nothing.
       var endOffsets = follow ? null : Offsets.list(client, selected, OffsetSpec.latest());
-      reader.assign(selected);
+      if (follow && partitions.isEmpty()) {
+        reader.assignAll(topic);
+      } else {
+        reader.assign(selected);
+      }
       if (start.offset() == null) {
         reader.seek(selected, start.lookup());
       } else {

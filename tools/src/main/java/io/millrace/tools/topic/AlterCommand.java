@@ -11,13 +11,14 @@ import io.millrace.tools.cli.UsageException;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace topic alter}. */
 @Command(
     name = "alter",
     description = {
-      "Change a topic's retention and size limits. A value of 0 removes a limit.",
+      "Add partitions, or change retention and size limits. A value of 0 removes a limit.",
       "Segment limits shrink automatically to fit the new retention."
     })
 final class AlterCommand implements Callable<Integer> {
@@ -29,6 +30,12 @@ final class AlterCommand implements Callable<Integer> {
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
+  @Option(
+      names = "--partitions",
+      paramLabel = "N",
+      description = "Grow the topic to N partitions. Keys keep their order for Millrace clients.")
+  private Integer partitions;
+
   @Mixin private RetentionOptions retention;
 
   AlterCommand(CommandContext context) {
@@ -37,12 +44,16 @@ final class AlterCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws InterruptedException {
-    if (retention.isEmpty()) {
+    if (partitions == null && retention.isEmpty()) {
       throw new UsageException(
-          "Nothing to change. Specify --retention-time, --retention-bytes,"
+          "Nothing to change. Specify --partitions, --retention-time, --retention-bytes,"
               + " --segment-bytes, --segment-time or --max-partition-bytes");
     }
-    TopicChange change = retention.change();
+    TopicChange.Builder change = retention.change();
+    if (partitions != null) {
+      change.partitions(partitions);
+      context.progress().step("Changing " + topic + " to " + partitions + " partitions");
+    }
     try (MillraceClient client = connect.connect(context)) {
       try {
         context
@@ -50,7 +61,8 @@ final class AlterCommand implements Callable<Integer> {
             .fields(
                 TopicCommand.described(
                     Calls.await(
-                        client.admin().alterTopic(topic, change), connect.requestTimeout())));
+                        client.admin().alterTopic(topic, change.build()),
+                        connect.requestTimeout())));
       } catch (MillraceException e) {
         throw Topics.explained(e, client.admin(), topic, connect.requestTimeout());
       }

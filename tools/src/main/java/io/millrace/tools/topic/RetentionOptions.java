@@ -82,14 +82,14 @@ final class RetentionOptions {
     return maxPartitionBytes;
   }
 
-  TopicChange change() {
+  TopicChange.Builder change() {
     TopicChange.Builder change =
         TopicChange.builder().retention(retentionTime).segmentAge(segmentTime);
     Optional.ofNullable(retentionBytes).ifPresent(change::retentionBytes);
     Optional.ofNullable(segmentBytes).ifPresent(change::segmentBytes);
     Optional.ofNullable(maxPartitionBytes).ifPresent(change::maxPartitionBytes);
     compaction.addTo(change);
-    return change.build();
+    return change;
   }
 
   private static Long millisOf(Duration time) {

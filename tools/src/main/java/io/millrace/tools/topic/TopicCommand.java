@@ -179,6 +179,9 @@ public final class TopicCommand {
     }
     fields.put("durability", topic.durability());
     fields.put("records", RetentionSummary.of(topic));
+    if (topic.pendingPartitions() > 0) {
+      fields.put("pendingPartitions", topic.pendingPartitions());
+    }
     var rows = new Rows(List.of("partition", "leader", "term", "replicas"));
     topic
         .partitions()

@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.message.GroupTerm;
 import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionTarget;
+import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.ReplicaReport;
@@ -186,6 +187,15 @@ public final class MetadataCommands {
   public static MetadataCommand alterTopic(String name, ByteString id, TopicChanges changes) {
     return MetadataCommand.newBuilder()
         .setAlterTopic(AlterTopic.newBuilder().setName(name).setId(id).setChanges(changes))
+        .build();
+  }
+
+  public static MetadataCommand publishPartitions(UUID topicId, int count) {
+    return MetadataCommand.newBuilder()
+        .setPublishPartitions(
+            PublishPartitions.newBuilder()
+                .setTopicId(Uuids.toBytes(topicId))
+                .setPartitionCount(count))
         .build();
   }
 

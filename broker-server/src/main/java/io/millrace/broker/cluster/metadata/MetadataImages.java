@@ -94,7 +94,8 @@ final class MetadataImages {
             .setName(topic.name())
             .setId(Uuids.toBytes(topic.id()))
             .setSettings(topic.settings())
-            .setCreatedIndex(topic.createdIndex());
+            .setCreatedIndex(topic.createdIndex())
+            .addAllPreviousCounts(topic.previousCounts());
     for (PartitionEntry partition : topic.partitions()) {
       image.addPartitions(toImage(partition));
     }
@@ -151,7 +152,8 @@ final class MetadataImages {
         Uuids.of(image.getId()),
         image.getSettings(),
         partitions,
-        image.getCreatedIndex());
+        image.getCreatedIndex(),
+        image.getPreviousCountsList());
   }
 
   private static ReplicaImage toImage(ReplicaEntry replica) {

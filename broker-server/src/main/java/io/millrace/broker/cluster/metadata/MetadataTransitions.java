@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
+import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
@@ -36,6 +37,7 @@ final class MetadataTransitions {
       case CREATE_TOPIC -> result.setTopicId(createTopic(state, draft, command.getCreateTopic()));
       case ALTER_TOPIC -> result.setTopicId(alterTopic(state, draft, command.getAlterTopic()));
       case DELETE_TOPIC -> result.setTopicId(deleteTopic(state, draft, command.getDeleteTopic()));
+      case PUBLISH_PARTITIONS -> publishPartitions(state, draft, command.getPublishPartitions());
       case ALLOCATE_PRODUCER_IDS ->
           result.setProducerIds(allocateProducerIds(draft, command.getAllocateProducerIds()));
       case SET_FEATURE_LEVEL -> setFeatureLevel(draft, command.getSetFeatureLevel().getLevel());
@@ -91,7 +93,7 @@ final class MetadataTransitions {
           "topic %s has %d partitions but assignments for %d",
           name, settings.getPartitions(), partitions.size());
     }
-    draft.putTopic(new TopicEntry(name, id, settings, partitions, draft.index));
+    draft.putTopic(new TopicEntry(name, id, settings, partitions, draft.index, List.of()));
     return command.getId();
   }
 
@@ -132,8 +134,49 @@ final class MetadataTransitions {
     if (topic == null || !Uuids.toBytes(topic.id()).equals(command.getId())) {
       throw CommandRejectedException.unknownTopic(command.getName());
     }
-    draft.putTopic(topic.with(TopicSettingsRules.changed(topic.settings(), command.getChanges())));
+    if (command.getChanges().hasPartitions()) {
+      topic = grow(state, topic, command);
+    }
+    TopicSettings settings = TopicSettingsRules.changed(topic.settings(), command.getChanges());
+    if (TopicSettingsRules.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
+      throw new CommandRejectedException(
+          ErrorCode.INVALID_SETTING,
+          "topic %s cannot be compacted, because it has grown and moved keys would keep their old"
+              + " values; copy the records to a new topic instead",
+          topic.name());
+    }
+    draft.putTopic(topic.with(settings));
     return command.getId();
+  }
+
+  private static TopicEntry grow(MetadataState state, TopicEntry topic, AlterTopic command) {
+    int current = topic.partitions().size();
+    int requested = command.getChanges().getPartitions();
+    if (requested == current) {
+      return topic;
+    }
+    if (topic.pendingPartitions() > 0) {
+      throw new CommandRejectedException(
+          "topic %s is still growing to %d partitions; retry when it has finished",
+          topic.name(), current);
+    }
+    if (requested != current + command.getAddedCount()) {
+      throw new CommandRejectedException(
+          ErrorCode.NOT_READY, "topic %s has grown since the placement", topic.name());
+    }
+    int replicas = topic.settings().getReplicas();
+    return topic.withAdded(
+        command.getAddedList().stream().map(each -> newPartition(state, each, replicas)).toList());
+  }
+
+  private static void publishPartitions(
+      MetadataState state, Draft draft, PublishPartitions command) {
+    TopicEntry topic = state.topic(Uuids.of(command.getTopicId()));
+    int count = command.getPartitionCount();
+    // A delayed duplicate must not finish a later growth.
+    if (topic != null && topic.partitions().size() == count) {
+      draft.putTopic(topic.with(topic.settings().toBuilder().setPartitions(count).build()));
+    }
   }
 
   private static ByteString deleteTopic(MetadataState state, Draft draft, DeleteTopic command) {

@@ -8,17 +8,27 @@ import java.util.UUID;
 /**
  * A topic with its settings and replica assignments.
  *
+ * @param settings its partition count is the one that clients see
+ * @param partitions includes the partitions that are still being added
  * @param createdIndex metadata index at which it was created
+ * @param previousCounts the partition count before each growth, oldest first
  */
 public record TopicEntry(
     String name,
     UUID id,
     TopicSettings settings,
     List<PartitionEntry> partitions,
-    long createdIndex) {
+    long createdIndex,
+    List<Integer> previousCounts) {
 
   public TopicEntry {
     partitions = List.copyOf(partitions);
+    previousCounts = List.copyOf(previousCounts);
+  }
+
+  /** Returns the number of added partitions that clients cannot see yet. */
+  public int pendingPartitions() {
+    return partitions.size() - settings.getPartitions();
   }
 
   /** Returns the partition, or null. */
@@ -27,12 +37,20 @@ public record TopicEntry(
   }
 
   TopicEntry with(TopicSettings changed) {
-    return new TopicEntry(name, id, changed, partitions, createdIndex);
+    return new TopicEntry(name, id, changed, partitions, createdIndex, previousCounts);
   }
 
   TopicEntry with(int number, PartitionEntry changed) {
     List<PartitionEntry> copy = new ArrayList<>(partitions);
     copy.set(number, changed);
-    return new TopicEntry(name, id, settings, copy, createdIndex);
+    return new TopicEntry(name, id, settings, copy, createdIndex, previousCounts);
+  }
+
+  TopicEntry withAdded(List<PartitionEntry> added) {
+    List<PartitionEntry> all = new ArrayList<>(partitions);
+    all.addAll(added);
+    List<Integer> counts = new ArrayList<>(previousCounts);
+    counts.add(partitions.size());
+    return new TopicEntry(name, id, settings, all, createdIndex, counts);
   }
 }

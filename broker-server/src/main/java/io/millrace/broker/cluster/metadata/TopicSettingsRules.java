@@ -220,7 +220,24 @@ public final class TopicSettingsRules {
     if (changes.hasSegmentBytes() && changes.getSegmentBytes() == 0) {
       throw invalid("segment bytes 0 must be %d to %d", MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES);
     }
+    if (changes.hasPartitions()) {
+      checkGrowth(changed(current, changes), changes.getPartitions());
+    }
     checkSettings(changed(current, changes));
+  }
+
+  private static void checkGrowth(TopicSettings settings, int partitions) {
+    if (partitions < settings.getPartitions()) {
+      throw invalid(
+          "cannot reduce the partitions from %d to %d; copy the records to a new topic instead",
+          settings.getPartitions(), partitions);
+    }
+    checkRange("partitions", partitions, settings.getPartitions(), MAX_PARTITIONS, "");
+    if (partitions > settings.getPartitions() && isCompacted(settings)) {
+      throw invalid(
+          "a compacted topic cannot grow, because moved keys would keep their old values;"
+              + " copy the records to a new topic instead");
+    }
   }
 
   static TopicSettings changed(TopicSettings settings, TopicChanges changes) {

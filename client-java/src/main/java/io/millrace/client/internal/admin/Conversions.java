@@ -85,6 +85,7 @@ public final class Conversions {
 
   static TopicChanges changes(TopicChange change) {
     TopicChanges.Builder changes = TopicChanges.newBuilder();
+    change.partitions().ifPresent(changes::setPartitions);
     change.retention().map(Duration::toMillis).ifPresent(changes::setRetentionMillis);
     change.retentionBytes().ifPresent(changes::setRetentionBytes);
     change.segmentBytes().ifPresent(changes::setSegmentBytes);
@@ -120,6 +121,7 @@ public final class Conversions {
         Duration.ofMillis(settings.getMinCompactionLagMillis()),
         Duration.ofMillis(settings.getMaxCompactionLagMillis()),
         info.getDurability(),
+        info.getPendingPartitions(),
         info.getPartitionsList().stream().map(Conversions::partition).toList());
   }
 

@@ -89,6 +89,10 @@ final class FetchResponseHandler {
     if (!leaderErrors.isEmpty()) {
       metadata.refreshSoon();
     }
+    for (int i = 0; i < Math.min(fetch.cursors().size(), response.getResultsCount()); i++) {
+      String topic = fetch.cursors().get(i).partition.topic();
+      metadata.partitionCountHint(topic, response.getResults(i).getPartitionCount());
+    }
   }
 
   private void applyResponse(

@@ -166,7 +166,10 @@ final class FetchSender {
     } else if (cursor.isRecreated(topic)) {
       failTopic(cursor, "was deleted and created again; assign it again to read the new topic");
     } else if (cursor.partition.partition() >= topic.partitions()) {
-      state.fail(cursor, topic.partitionError(cursor.partition.partition()));
+      MillraceException error = metadata.partitionError(cursor.partition, cursor.lastSeekNanos);
+      if (error != null) {
+        state.fail(cursor, error);
+      }
     } else {
       cursor.topicId = topic.id();
       if (leader == TopicView.NO_LEADER) {

@@ -6,6 +6,7 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.serialization.Serde;
@@ -33,6 +34,9 @@ import java.util.stream.IntStream;
  */
 public final class ReaderImpl<K, V> implements Reader<K, V> {
 
+  /** How often a waiting poll looks for added partitions in the cached metadata. */
+  private static final long GROWTH_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
   private final ClientContext context;
   private final ReaderConfig config;
   private final Serde<K> keySerde;
@@ -44,6 +48,9 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
 
   /** Replaced rather than modified, because {@link #health} reads it from other threads. */
   private volatile Map<TopicPartition, Fetcher.Handle> handles = Map.of();
+
+  /** The topic of {@link #assignAll}, or null if the partitions were listed explicitly. */
+  private TopicView wholeTopic;
 
   public ReaderImpl(
       ClientContext context,
@@ -74,19 +81,34 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
     previous.values().forEach(Fetcher.Handle::remove);
     reportedFailures.clear();
     handles = assigned;
+    wholeTopic = null;
   }
 
   @Override
   public List<TopicPartition> assignAll(String topic) {
     checkOpen();
     try {
-      int count =
-          context.metadata().awaitTopic(Checks.topicName(topic), timeoutMillis()).partitions();
+      TopicView view = context.metadata().awaitTopic(Checks.topicName(topic), timeoutMillis());
+      int count = view.partitions();
       assign(IntStream.range(0, count).mapToObj(p -> new TopicPartition(topic, p)).toList());
+      wholeTopic = view;
       return assignment();
     } catch (InterruptedException e) {
       throw interrupted("the metadata of topic '" + topic + "'");
     }
+  }
+
+  private void assignAddedPartitions() {
+    TopicView now = wholeTopic == null ? null : context.metadata().view().topic(wholeTopic.name());
+    if (now == null || now.partitions() <= handles.size() || !now.id().equals(wholeTopic.id())) {
+      return;
+    }
+    Map<TopicPartition, Fetcher.Handle> assigned = new LinkedHashMap<>(handles);
+    for (int p = handles.size(); p < now.partitions(); p++) {
+      TopicPartition partition = new TopicPartition(now.name(), p);
+      assigned.put(partition, fetcher.add(partition, OffsetSpec.earliest()));
+    }
+    handles = assigned;
   }
 
   @Override
@@ -148,6 +170,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
     try {
       while (true) {
         checkOpen();
+        assignAddedPartitions();
         throwFailure(false);
         List<Fetcher.Delivery> records = fetcher.take(config.prefetch().maxPollRecords());
         if (!records.isEmpty()) {
@@ -157,7 +180,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
         if (woken.getAndSet(false) || Ticks.now() >= deadline) {
           return List.of();
         }
-        fetcher.await(deadline - Ticks.now());
+        fetcher.await(Math.min(deadline - Ticks.now(), GROWTH_CHECK_NANOS));
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

@@ -14,6 +14,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.MetadataRequest;
@@ -76,6 +77,9 @@ public final class MetadataCache {
 
   private volatile ClusterView view = ClusterView.EMPTY;
   private volatile Rejection rejection;
+
+  /** When the last successful refresh started. */
+  private volatile long refreshedNanos = -1;
 
   private final Object lock = new Object();
   // Guarded by lock.
@@ -161,6 +165,28 @@ public final class MetadataCache {
     return last != null && last.nanos() >= sinceNanos ? last.error() : null;
   }
 
+  /**
+   * Returns true if {@link #view} was requested after a time in {@link Ticks}. An older view cannot
+   * prove that a partition does not exist, because the topic may have grown.
+   */
+  public boolean isRefreshedSince(long nanos) {
+    return refreshedNanos >= nanos;
+  }
+
+  /** Like {@link #topicError}, for a partition that may be missing from its topic. */
+  public MillraceException partitionError(TopicPartition partition, long sinceNanos) {
+    TopicView topic = isRefreshedSince(sinceNanos) ? view.topic(partition.topic()) : null;
+    return topic == null ? null : topic.partitionError(partition.partition());
+  }
+
+  /** Starts a refresh if a broker has reported more partitions than the cache has. */
+  public void partitionCountHint(String topic, int count) {
+    TopicView known = view.topic(topic);
+    if (known != null && known.partitions() < count) {
+      refreshSoon();
+    }
+  }
+
   /** Returns the connection state of every known address, for error messages. */
   public Map<String, String> failures() {
     return connections.failures(picker.all());
@@ -238,6 +264,9 @@ public final class MetadataCache {
     synchronized (lock) {
       running = false;
       failures = failure == null && !stale ? 0 : failures + 1;
+      if (failures == 0) {
+        refreshedNanos = lastStartNanos;
+      }
       repeat = refreshAgain || stale;
       if (!stale) {
         waiters.removeAll(served);

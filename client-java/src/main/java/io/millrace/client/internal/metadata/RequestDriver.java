@@ -356,7 +356,7 @@ public final class RequestDriver {
       MillraceException error =
           topic == null
               ? metadata.topicError(partition.topic(), call.deadline.startNanos())
-              : topic.partitionError(partition.partition());
+              : metadata.partitionError(partition, call.deadline.startNanos());
       if (error != null) {
         fail(call, error);
         return;

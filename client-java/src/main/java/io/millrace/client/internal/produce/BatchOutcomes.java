@@ -131,6 +131,9 @@ final class BatchOutcomes {
     boolean gap = code == ErrorCode.OUT_OF_ORDER_SEQUENCE || code == ErrorCode.UNKNOWN_PRODUCER;
     boolean resumed = queue.resumes(batch);
     queue.failed(batch, maybeStored, gap, text);
+    if (code == ErrorCode.STALE_PARTITION_COUNT) {
+      queue.neverStored(batch);
+    }
     boolean quick = gap && !resumed && queue.resumes(batch);
     if (!gap && !isBackpressure(code)) {
       queue.suspectLeader(attempt.broker);

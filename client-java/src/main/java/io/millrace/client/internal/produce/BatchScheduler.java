@@ -180,6 +180,10 @@ final class BatchScheduler {
   /** Adds the queue's next batch to a request. Returns false if no batch is ready. */
   private boolean sendOne(PartitionQueue queue, long now, long flushNanos) {
     SequenceState state = queue.state;
+    if (hasGrown(queue) && !state.hasUnknownOutcome()) {
+      state.blocked("the topic has grown, and earlier batches must be resolved before rerouting");
+      return false;
+    }
     int leader = leader(queue);
     BrokerAddress address = metadata.view().broker(leader);
     if (address == null) {
@@ -200,6 +204,11 @@ final class BatchScheduler {
     }
     requests.add(leader, address, batch, now);
     return true;
+  }
+
+  private boolean hasGrown(PartitionQueue queue) {
+    TopicView topic = metadata.view().topic(queue.topic());
+    return topic != null && topic.partitions() > queue.partitionCount();
   }
 
   private long nextTime(PartitionQueue queue, long now) {

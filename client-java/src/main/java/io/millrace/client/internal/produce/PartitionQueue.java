@@ -31,7 +31,7 @@ final class PartitionQueue {
     /** Like NEEDS_BATCH, and the previous batch is full and ready to send. */
     NEEDS_BATCH_CLOSED_ONE,
     NO_MEMORY,
-    /** Not appended, because the topic was deleted or the producer closed. */
+    /** Not appended, because the topic was deleted or has grown, or the producer closed. */
     RETIRED
   }
 
@@ -44,6 +44,7 @@ final class PartitionQueue {
   private final String topic;
   private final ByteString topicId;
   private final int partition;
+  private final int partitionCount;
   private final ProducerConfig config;
   private final MemoryBudget budget;
   private final int batchBytes;
@@ -63,6 +64,7 @@ final class PartitionQueue {
       String topic,
       ByteString topicId,
       int partition,
+      int partitionCount,
       int batchBytes,
       ProducerConfig config,
       MemoryBudget budget,
@@ -70,6 +72,7 @@ final class PartitionQueue {
     this.topic = topic;
     this.topicId = topicId;
     this.partition = partition;
+    this.partitionCount = partitionCount;
     this.batchBytes = batchBytes;
     this.config = config;
     this.budget = budget;
@@ -87,6 +90,11 @@ final class PartitionQueue {
 
   int partition() {
     return partition;
+  }
+
+  /** Returns the partition count with which records are routed to this queue. */
+  int partitionCount() {
+    return partitionCount;
   }
 
   /**

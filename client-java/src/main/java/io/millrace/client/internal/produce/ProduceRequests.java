@@ -89,6 +89,7 @@ final class ProduceRequests {
           ProduceBatch.newBuilder()
               .setTopicId(batch.queue.topicId())
               .setPartition(batch.queue.partition())
+              .setPartitionCount(batch.queue.partitionCount())
               .setSize(batch.bytes())
               .setCrc(BatchHeader.crc(batch.built, 0))
               .setResume(state.resumes(batch)));

@@ -4,9 +4,13 @@ import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -33,6 +37,10 @@ final class ProducerBatch {
   private final BatchWriter writer;
 
   private final List<CompletableFuture<RecordMetadata>> futures = new ArrayList<>();
+
+  /** The indexes of the records whose partition the application chose. */
+  private final BitSet pinned = new BitSet(0);
+
   private long neededBytes;
   private long reservedBytes;
 
@@ -106,6 +114,9 @@ final class ProducerBatch {
       return false;
     }
     neededBytes += writer.estimatedBytes() - before + RECORD_OVERHEAD_BYTES;
+    if (record.partition() != null) {
+      pinned.set(futures.size());
+    }
     futures.add(future);
     return true;
   }
@@ -113,6 +124,32 @@ final class ProducerBatch {
   void build(long producerId, short epoch, int sequence) {
     this.sequence = sequence;
     built = writer.build(producerId, epoch, sequence);
+  }
+
+  /** Turns a batch that is not stored back into records, which take over its reserved memory. */
+  List<TopicRoute.Waiting> unpack(long sinceNanos) {
+    List<TopicRoute.Waiting> records = new ArrayList<>();
+    for (RecordView view : decode()) {
+      int i = records.size();
+      Integer partition = pinned.get(i) ? queue.partition() : null;
+      var record =
+          new ProducerRecord<>(
+              queue.topic(), partition, view.key(), view.value(), view.headers(), view.timestamp());
+      long memoryBytes = i == futures.size() - 1 ? reservedBytes : 0;
+      records.add(new TopicRoute.Waiting(record, futures.get(i), memoryBytes, sinceNanos));
+    }
+    return records;
+  }
+
+  private List<RecordView> decode() {
+    if (built == null) {
+      build(SequenceState.NO_PRODUCER_ID, (short) -1, -1);
+    }
+    try {
+      return BatchReader.records(built.duplicate(), writer.estimatedBytes());
+    } catch (InvalidBatchException e) {
+      throw new IllegalStateException("a buffered batch of " + queue + " is corrupt", e);
+    }
   }
 
   int bytes() {

@@ -69,6 +69,12 @@ final class RecordAppender {
         route = newRoute(record.topic());
       }
       TopicRoute.Resolved resolved = route.resolved();
+      if (resolved != null
+          && record.partition() != null
+          && record.partition() >= resolved.queues().length) {
+        route.suspend(sender::register); // The topic may have grown.
+        resolved = null;
+      }
       boolean done =
           resolved == null
               ? enqueue(route, record, recordBytes, future)
@@ -84,7 +90,7 @@ final class RecordAppender {
       if (done) {
         return;
       }
-      // The topic was resolved or deleted, or the producer closed, so start again.
+      // The topic was resolved, grown or deleted, or the producer closed, so start again.
       routes.computeIfPresent(record.topic(), (name, r) -> r.isRetired() ? null : r);
     }
   }
@@ -188,6 +194,9 @@ final class RecordAppender {
     }
     boolean mayCreateBatch = !sticky;
     while (true) {
+      if (partition >= count) {
+        return false; // The sticky partition belongs to the queues that have replaced these.
+      }
       PartitionQueue queue = resolved.queues()[partition];
       switch (queue.append(
           record, recordBytes, nowMillis, sentNanos, future, mayCreateBatch, force)) {
@@ -221,7 +230,7 @@ final class RecordAppender {
 
   private TopicView leaders(TopicRoute.Resolved resolved) {
     TopicView now = metadata.view().topic(resolved.view().name());
-    return now == null || now.partitions() < resolved.queues().length ? resolved.view() : now;
+    return now == null || now.partitions() != resolved.queues().length ? resolved.view() : now;
   }
 
   private static void checkSize(

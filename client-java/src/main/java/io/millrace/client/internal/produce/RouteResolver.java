@@ -11,6 +11,7 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -18,6 +19,10 @@ import java.util.Map;
 /**
  * Resolves topic routes when their metadata arrives, and fails the records of nonexistent or
  * deleted topics. Runs on the sender thread.
+ *
+ * <p>When a topic grows, its old partitions reject new batches but still acknowledge duplicates.
+ * Batches with an unknown outcome are therefore retried there. Once none is left, all remaining
+ * records are routed again with the new partition count.
  */
 final class RouteResolver {
 
@@ -25,6 +30,7 @@ final class RouteResolver {
   private final MetadataCache metadata;
   private final MemoryBudget budget;
   private final Map<String, TopicRoute> routes;
+  private final Sender sender;
   private final BatchOutcomes outcomes;
   private final RecordAppender appender;
   private final List<TopicRoute> unresolved = new ArrayList<>();
@@ -40,15 +46,15 @@ final class RouteResolver {
       ProducerConfig config,
       MemoryBudget budget,
       Map<String, TopicRoute> routes,
-      BatchOutcomes outcomes,
-      RecordAppender appender) {
+      Sender sender) {
 
     this.config = config;
     this.metadata = context.metadata();
     this.budget = budget;
     this.routes = routes;
-    this.outcomes = outcomes;
-    this.appender = appender;
+    this.sender = sender;
+    this.outcomes = sender.outcomes();
+    this.appender = sender.appender();
   }
 
   void add(TopicRoute route) {
@@ -71,13 +77,17 @@ final class RouteResolver {
   void resolve(long now) {
     for (Iterator<TopicRoute> i = unresolved.iterator(); i.hasNext(); ) {
       TopicRoute route = i.next();
+      if (route.queues().length > 0) {
+        if (tryResume(route)) {
+          i.remove();
+        } else {
+          expire(route, now);
+        }
+        continue;
+      }
       TopicView view = metadata.view().topic(route.topic());
       if (view != null && view.partitions() > 0) {
-        route.resolve(
-            view,
-            config,
-            budget,
-            (resolved, waiting) -> appender.appendWaiting(route, resolved, waiting));
+        open(route, view);
         i.remove();
         continue;
       }
@@ -99,6 +109,36 @@ final class RouteResolver {
     }
   }
 
+  private void open(TopicRoute route, TopicView view) {
+    route.resolve(
+        view,
+        config,
+        budget,
+        (resolved, waiting) -> appender.appendWaiting(route, resolved, waiting));
+  }
+
+  /** Returns false if a suspended route has to wait longer. */
+  private boolean tryResume(TopicRoute route) {
+    boolean refreshed = metadata.isRefreshedSince(route.suspendedNanos());
+    TopicView view = metadata.view().topic(route.topic());
+    PartitionQueue[] queues = route.queues();
+    if (view == null || !view.id().equals(queues[0].topicId())) {
+      fail(route, "topic '" + route.topic() + "' was deleted");
+      return true;
+    }
+    if (view.partitions() > queues.length) {
+      if (!Arrays.stream(queues).allMatch(queue -> queue.state.canReroute())) {
+        return false;
+      }
+      // The new queues start at sequence 0, so they need an unused producer id.
+      sender.producerId().invalidate(sender.producerId().get());
+    } else if (!refreshed) {
+      return false;
+    }
+    open(route, view);
+    return true;
+  }
+
   private void expire(TopicRoute route, long now) {
     long timeout = config.deliveryTimeout().toNanos();
     for (TopicRoute.Waiting late : route.waitingSinceBefore(now - timeout)) {
@@ -114,8 +154,11 @@ final class RouteResolver {
     checkActive = true;
   }
 
-  /** Retires the routes of deleted topics, including topics recreated under the same name. */
-  void retireDeleted(List<PartitionQueue> active) {
+  /**
+   * Retires the routes of deleted topics, including topics recreated under the same name, and
+   * suspends those of grown topics.
+   */
+  void checkTopics(List<PartitionQueue> active) {
     ClusterView view = metadata.view();
     if (view == checkedView && !checkActive) {
       return;
@@ -125,8 +168,11 @@ final class RouteResolver {
       checkedView = view;
       // Include idle routes, which would otherwise leak.
       for (TopicRoute route : routes.values()) {
-        if (route.resolved() != null && view.topic(route.topic()) == null) {
+        TopicView topic = view.topic(route.topic());
+        if (route.resolved() != null && topic == null) {
           fail(route, "topic '" + route.topic() + "' was deleted");
+        } else if (topic != null && topic.partitions() > route.queues().length) {
+          route.suspend(sender::register);
         }
       }
     }

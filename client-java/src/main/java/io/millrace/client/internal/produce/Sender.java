@@ -82,7 +82,7 @@ final class Sender implements Runnable {
         new BatchScheduler(
             context, config, outcomes, new ProduceRequests(this, context, config), producerId);
     this.appender = new RecordAppender(config, budget, metadata, routes, this);
-    this.topics = new RouteResolver(context, config, budget, routes, outcomes, appender);
+    this.topics = new RouteResolver(context, config, budget, routes, this);
     this.thread = new Thread(this, name);
     thread.setDaemon(true);
   }
@@ -220,7 +220,7 @@ final class Sender implements Runnable {
       scheduler.add(queue);
       topics.checkAgain();
     }
-    topics.retireDeleted(scheduler.active());
+    topics.checkTopics(scheduler.active());
     long next = scheduler.active().isEmpty() ? Ticks.NEVER : producerId.requestIfMissing(now);
     next = Math.min(next, scheduler.runOnce(now, flushNanos));
     scheduler.removeIdle();

@@ -194,6 +194,25 @@ final class SequenceState {
     }
   }
 
+  /**
+   * Records the leader's proof that a batch is not stored. Then no later batch is stored either.
+   */
+  void neverStored(ProducerBatch batch) {
+    for (ProducerBatch each : unresolved) {
+      each.maybeStored &= each.index < batch.index;
+    }
+  }
+
+  /** Returns true if only a retry can show whether some batch is stored. */
+  boolean hasUnknownOutcome() {
+    return unresolved.stream().anyMatch(batch -> batch.maybeStored);
+  }
+
+  /** Returns true if the unresolved batches can go to other partitions without duplicates. */
+  boolean canReroute() {
+    return inFlight == 0 && !hasUnknownOutcome();
+  }
+
   void suspectLeader(int broker) {
     suspectedLeader = broker;
   }

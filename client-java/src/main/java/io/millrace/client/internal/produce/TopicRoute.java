@@ -8,6 +8,7 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.batch.BatchValidator;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
@@ -18,7 +19,8 @@ import java.util.stream.IntStream;
 
 /**
  * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
- * order, guarded by this object's lock.
+ * order, guarded by this object's lock. They also wait while the route is suspended because the
+ * topic may have grown.
  */
 final class TopicRoute {
 
@@ -48,6 +50,7 @@ final class TopicRoute {
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
   private volatile boolean retired;
   private volatile Resolved resolved;
+  private volatile long suspendedNanos;
 
   private PartitionQueue[] queues = {};
 
@@ -72,7 +75,7 @@ final class TopicRoute {
     return retired;
   }
 
-  /** Returns null until the topic's metadata has arrived. */
+  /** Returns null until the topic's metadata has arrived, and while the route is suspended. */
   Resolved resolved() {
     return resolved;
   }
@@ -94,23 +97,31 @@ final class TopicRoute {
     return true;
   }
 
+  /** Makes new records wait, and passes the route to {@code toResolve} unless they already do. */
+  synchronized void suspend(Consumer<TopicRoute> toResolve) {
+    if (resolved != null) {
+      resolved = null;
+      suspendedNanos = Ticks.now();
+      toResolve.accept(this);
+    }
+  }
+
+  long suspendedNanos() {
+    return suspendedNanos;
+  }
+
   /**
-   * Creates the partition queues. Waiting records are appended before other threads can see the
-   * queues, which preserves their order.
+   * Creates the partition queues, or replaces them if the topic has grown. Waiting records are
+   * appended before other threads can see the queues, which preserves their order.
    */
   synchronized void resolve(
       TopicView view,
       ProducerConfig config,
       MemoryBudget budget,
       BiConsumer<Resolved, Waiting> append) {
-    int batchBytes = config.batchBytes();
-    if (view.maxRecordBytes() > 0) {
-      long maxBytes = (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
-      batchBytes = (int) Math.max(MIN_BATCH_BYTES, Math.min(batchBytes, maxBytes));
-    }
-    queues = new PartitionQueue[view.partitions()];
-    for (int p = 0; p < queues.length; p++) {
-      queues[p] = new PartitionQueue(topic, view.id(), p, batchBytes, config, budget, onActive);
+    if (view.partitions() > queues.length) {
+      unpackQueues();
+      createQueues(view, config, budget);
     }
     Resolved resolving = new Resolved(view, queues);
     while (!waiting.isEmpty()) {
@@ -118,6 +129,38 @@ final class TopicRoute {
       waiting.removeFirst();
     }
     resolved = resolving;
+  }
+
+  /** Moves all batched records back to the front of the waiting ones, oldest first. */
+  private void unpackQueues() {
+    List<Waiting> records = new ArrayList<>();
+    for (PartitionQueue queue : queues) {
+      List<ProducerBatch> batches = new ArrayList<>(queue.state.takeAll());
+      batches.addAll(queue.retire());
+      long sinceNanos = 0; // Never decreases, so that the stable sort keeps each queue's order.
+      for (ProducerBatch batch : batches) {
+        sinceNanos = Math.max(sinceNanos, batch.createdNanos);
+        records.addAll(batch.unpack(sinceNanos));
+      }
+    }
+    records.sort(Comparator.comparingLong(Waiting::sinceNanos));
+    for (int i = records.size() - 1; i >= 0; i--) {
+      waiting.addFirst(records.get(i));
+    }
+  }
+
+  private void createQueues(TopicView view, ProducerConfig config, MemoryBudget budget) {
+    int batchBytes = config.batchBytes();
+    if (view.maxRecordBytes() > 0) {
+      long maxBytes = (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
+      batchBytes = (int) Math.max(MIN_BATCH_BYTES, Math.min(batchBytes, maxBytes));
+    }
+    queues = new PartitionQueue[view.partitions()];
+    for (int p = 0; p < queues.length; p++) {
+      queues[p] =
+          new PartitionQueue(
+              topic, view.id(), p, queues.length, batchBytes, config, budget, onActive);
+    }
   }
 
   /** Removes and returns the records that began waiting before the given time. */

@@ -20,6 +20,7 @@ class PartitionQueueTest {
           "t",
           ByteString.EMPTY,
           0,
+          1,
           1_000,
           ProducerConfig.builder().linger(Duration.ZERO).build(),
           new MemoryBudget(Long.MAX_VALUE),

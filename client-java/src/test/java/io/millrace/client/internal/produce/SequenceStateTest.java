@@ -23,6 +23,7 @@ class SequenceStateTest {
           "t",
           ByteString.EMPTY,
           0,
+          1,
           BATCH_BYTES,
           ProducerConfig.builder().linger(Duration.ZERO).batchBytes(BATCH_BYTES).build(),
           new MemoryBudget(Long.MAX_VALUE),

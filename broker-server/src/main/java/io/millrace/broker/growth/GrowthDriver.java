@@ -1,0 +1,110 @@
+package io.millrace.broker.growth;
+
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.partition.BarrierHold;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.protocol.message.BarrierProgressRequest;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Appends barriers to the partitions that this broker leads, publishes new partition counts, and
+ * checks the holds at which groups are waiting.
+ *
+ * <p>The driver is stateless and every step is idempotent, so a new leader continues where the old
+ * one stopped. {@link #pass} runs on one thread and may block.
+ */
+public record GrowthDriver(
+    MetadataService metadata, PartitionLookup partitions, BarrierProgress progress) {
+
+  private static final Logger LOG = LoggerFactory.getLogger(GrowthDriver.class);
+
+  private static final long INTERVAL_MILLIS = 100;
+  private static final long COMMAND_MILLIS = 5000;
+
+  /** Takes the next steps, and returns the delay until the next pass in milliseconds. */
+  public long pass() throws InterruptedException {
+    List<TopicEntry> grown =
+        metadata.state().topics().stream().filter(t -> !t.previousCounts().isEmpty()).toList();
+    for (TopicEntry topic : grown) {
+      List<Partition> led =
+          IntStream.range(0, topic.partitions().size())
+              .mapToObj(number -> partitions.find(topic.id(), number))
+              .filter(partition -> partition != null && partition.leaderTerm() != 0)
+              .toList();
+      appendBarriers(topic, led);
+      if (topic.pendingPartitions() > 0 && led.stream().anyMatch(p -> p.id().partition() == 0)) {
+        publish(topic);
+      }
+      checkHolds(topic, led);
+    }
+    return grown.isEmpty() ? Long.MAX_VALUE : INTERVAL_MILLIS;
+  }
+
+  private void appendBarriers(TopicEntry topic, List<Partition> led) {
+    int count = topic.partitions().size();
+    List<Partition> missing = led.stream().filter(p -> p.barriers().newest() < count).toList();
+    // Producers pause from the first barrier to the last, so begin only if all can be appended.
+    if (!missing.isEmpty() && newestBarriers(topic).size() >= count) {
+      missing.forEach(partition -> partition.appendBarrier(count));
+    }
+  }
+
+  private void publish(TopicEntry topic) throws InterruptedException {
+    int count = topic.partitions().size();
+    if (newestBarriers(topic).values().stream().filter(each -> each == count).count() < count) {
+      return;
+    }
+    String error =
+        metadata.submitAndWait(
+            MetadataCommands.publishPartitions(topic.id(), count), COMMAND_MILLIS);
+    if (error.isEmpty()) {
+      LOG.info("Topic {} has grown to {} partitions", topic.name(), count);
+    } else {
+      LOG.info("Failed to publish the partitions of {}, will retry: {}", topic.name(), error);
+    }
+  }
+
+  private Map<Integer, Integer> newestBarriers(TopicEntry topic) {
+    return progress.collect(topic, request(topic, "", 0)).join();
+  }
+
+  /** Takes the holds before asking, so that no hold is opened by a response older than itself. */
+  private void checkHolds(TopicEntry topic, List<Partition> led) {
+    Map<BarrierHold, Integer> holds = new HashMap<>();
+    for (Partition partition : led) {
+      for (BarrierHold hold : partition.holdsToCheck()) {
+        partition.holdsToCheck().remove(hold);
+        holds.put(hold, partition.id().partition());
+      }
+    }
+    KeyMoves moves = KeyMoves.of(topic);
+    Map<BarrierProgressRequest, CompletableFuture<Map<Integer, Integer>>> byGroup = new HashMap<>();
+    List<CompletableFuture<Void>> checks = new ArrayList<>();
+    holds.forEach(
+        (hold, partition) -> {
+          var request = request(topic, hold.group(), hold.queueIncarnation());
+          var response = byGroup.computeIfAbsent(request, each -> progress.collect(topic, each));
+          checks.add(response.thenAccept(reached -> hold.checked(moves.check(partition, reached))));
+        });
+    checks.forEach(CompletableFuture::join);
+  }
+
+  private static BarrierProgressRequest request(TopicEntry topic, String group, long incarnation) {
+    return BarrierProgressRequest.newBuilder()
+        .setTopicId(Uuids.toBytes(topic.id()))
+        .setGroup(group)
+        .setQueueIncarnation(incarnation)
+        .build();
+  }
+}

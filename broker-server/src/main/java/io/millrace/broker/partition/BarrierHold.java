@@ -1,0 +1,82 @@
+package io.millrace.broker.partition;
+
+import java.util.Set;
+
+/**
+ * Withholds the records after a barrier from one group, until the group has processed the older
+ * records of their keys in other partitions. See {@code docs/guides/adding-partitions.md}.
+ *
+ * <p>A hold is not replicated. It starts with all barriers closed, so its owner replaces it
+ * whenever the group may have moved backwards. Thread-safe.
+ */
+public final class BarrierHold {
+
+  /**
+   * The result of checking a group's progress in the other partitions.
+   *
+   * @param openCount barriers up to this partition count may be passed
+   * @param awaited the partitions that keep the next barrier closed
+   */
+  public record Status(int openCount, Set<Integer> awaited) {}
+
+  private final Partition partition;
+  private final String group;
+  private final long queueIncarnation;
+  private final Runnable onChecked;
+  private volatile Status status = new Status(0, Set.of());
+
+  /**
+   * Creates a hold.
+   *
+   * @param queueIncarnation 0 for a consumer group
+   * @param onChecked wakes the waiting requests, which call {@link #limit} again; must not block
+   */
+  public BarrierHold(Partition partition, String group, long queueIncarnation, Runnable onChecked) {
+    this.partition = partition;
+    this.group = group;
+    this.queueIncarnation = queueIncarnation;
+    this.onChecked = onChecked;
+  }
+
+  /**
+   * Lowers an exclusive end offset to the first closed barrier, and requests a check if there is
+   * one.
+   *
+   * @param end at most the high watermark, so that all barriers below it are known
+   */
+  public long limit(long end) {
+    long barrier = partition.barriers().nextOffset(status.openCount());
+    if (barrier != Long.MAX_VALUE) {
+      partition.holdsToCheck().add(this);
+    }
+    return Math.min(end, barrier);
+  }
+
+  /** Records the result of a check. An open barrier stays open. Called by one thread at a time. */
+  public void checked(Status result) {
+    if (result.openCount() >= status.openCount()) {
+      status = result;
+    }
+    onChecked.run();
+  }
+
+  /** Explains why records are withheld, or returns an empty string if none are. */
+  public String describe() {
+    Set<Integer> awaited = status.awaited();
+    long end = partition.highWatermark();
+    long barrier = limit(end);
+    if (awaited.isEmpty() || barrier == end) {
+      return "";
+    }
+    return "the topic has grown: records from offset %s wait for older records in partitions %s"
+        .formatted(barrier, awaited);
+  }
+
+  public String group() {
+    return group;
+  }
+
+  public long queueIncarnation() {
+    return queueIncarnation;
+  }
+}
