@@ -15,16 +15,18 @@ import io.millrace.client.serialization.Serdes;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Processes three payments. One succeeds immediately, one succeeds after a delay in a retry topic,
- * and one can never succeed and becomes a dead letter.
+ * Processes three payments. One succeeds immediately, one succeeds on its second attempt, and one
+ * can never succeed and becomes a dead letter.
  */
 public class RetryAndDeadLetters {
 
   private static final String GROUP = "ledger";
   private static final Serde<String> TEXT = Serdes.string();
   private static final CountDownLatch PAID = new CountDownLatch(2);
+  private static final AtomicBoolean BANK_DOWN = new AtomicBoolean(true);
 
   public static void main(String[] args) throws Exception {
     String topic = "payments-" + System.currentTimeMillis();
@@ -39,7 +41,10 @@ public class RetryAndDeadLetters {
       }
 
       FailurePolicy policy =
-          FailurePolicy.builder().maxAttempts(2).retryTopics(Duration.ofSeconds(2)).build();
+          FailurePolicy.builder()
+              .maxAttempts(2)
+              .backoff(Duration.ofSeconds(1), Duration.ofSeconds(5))
+              .build();
       ConsumerConfig config = ConsumerConfig.builder(GROUP, topic).failurePolicy(policy).build();
       try (Subscription subscription =
           client.subscribe(config, TEXT, TEXT, RetryAndDeadLetters::pay)) {
@@ -62,11 +67,10 @@ public class RetryAndDeadLetters {
     if (record.value().equals("no such account")) {
       throw new PermanentFailureException("account 4711 does not exist");
     }
-    // The bank has recovered by the time the record arrives from the retry topic.
-    if (record.value().equals("bank is down") && FailureHeaders.of(record) == null) {
+    if (record.value().equals("bank is down") && BANK_DOWN.getAndSet(false)) {
       throw new RetryableFailureException("the bank is not responding");
     }
-    System.out.println("paid: " + record.value() + ", from " + record.topic());
+    System.out.println("paid: " + record.value());
     PAID.countDown();
   }
 }

@@ -78,9 +78,9 @@ class ConfigTest {
         rejected(
             () -> ReaderConfig.builder().dataLossPolicy(null).build(), "dataLossPolicy is null"),
         rejected(() -> ConsumerConfig.builder("g").build(), "number of topics and patterns is 0"),
-        rejected(() -> ConsumerConfig.builder("g", names(500)).build(), "500", "499", "pattern"),
+        rejected(() -> ConsumerConfig.builder("g", names(1000)).build(), "1000", "999", "pattern"),
         rejected(
-            () -> ConsumerConfig.builder("g", "x".repeat(240)).build(), "too long together", "239"),
+            () -> ConsumerConfig.builder("g", "x".repeat(244)).build(), "too long together", "244"),
         rejected(() -> TopicSpec.of("a/b", 1, 1), "a/b", "'/'"),
         rejected(() -> new TopicPartition("a", -1), "partition is -1"),
         rejected(() -> TopicSpec.of("x".repeat(250), 1, 1), "250", "249"),

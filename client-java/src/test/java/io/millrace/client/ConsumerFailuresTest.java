@@ -2,28 +2,27 @@ package io.millrace.client;
 
 import static io.millrace.client.Records.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.CircuitBreaker;
-import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.RebalanceListener;
-import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.JsonSerde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.TopicPartition;
+import io.millrace.common.Header;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.message.GroupHeartbeatRequest;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,7 +37,7 @@ import org.junit.jupiter.api.Test;
 class ConsumerFailuresTest extends ConsumerFixture {
 
   @Test
-  void retriesInPlaceThenInRetryTopicsThenDeadLetters() {
+  void retriesInPlaceThenDeadLetters() {
     produceKeyed("one", "a1", "b1");
     AtomicInteger calls = new AtomicInteger();
     Subscription consumer =
@@ -48,7 +47,6 @@ class ConsumerFailuresTest extends ConsumerFixture {
                     FailurePolicy.builder()
                         .maxAttempts(2)
                         .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-                        .retryTopics(Duration.ofMillis(50), Duration.ofMillis(80))
                         .build())
                 .build(),
             record -> {
@@ -59,11 +57,9 @@ class ConsumerFailuresTest extends ConsumerFixture {
               see(record);
             });
     await().until(() -> consumer.stats().deadLetters() == 1);
-    assertThat(calls.get()).isEqualTo(6);
+    assertThat(calls.get()).isEqualTo(2);
     assertThat(seen).containsExactly("b1");
-    assertThat(consumer.stats().toRetryTopics()).isEqualTo(2);
     await().until(() -> committed("one", 0) == 2);
-    await().until(() -> committed("one.g.retry-2", 0) == 1);
 
     Reader<byte[], byte[]> reader = client.reader();
     reader.assignAll("one.g.dlq");
@@ -74,13 +70,11 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThat(headers.originTopic()).isEqualTo("one");
     assertThat(headers.originPartition()).isZero();
     assertThat(headers.originOffset()).isZero();
-    assertThat(headers.attempts()).isEqualTo(6);
-    assertThat(headers.stage()).isEqualTo(2);
+    assertThat(headers.attempts()).isEqualTo(2);
     assertThat(headers.kind()).isEqualTo(FailureKind.RETRYABLE);
     assertThat(headers.reason()).contains("RetryableFailureException: down");
     assertThat(headers.stack()).contains("ConsumerFailuresTest");
-    assertThat(headers.lastFailureMillis() - headers.firstFailureMillis())
-        .isGreaterThanOrEqualTo(120);
+    assertThat(headers.firstFailureMillis()).isBetween(1L, headers.lastFailureMillis());
   }
 
   @Test
@@ -140,83 +134,16 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void oneGlobCoversTheRetryTopicsOfAPattern() {
-    // This name is too long for a retry topic, but the topic is still consumed.
-    String longest = "orders-" + "x".repeat(242);
-    cluster.createTopic(longest, 1);
-    cluster.createTopic("orders-eu", 1);
-    produce(longest, 0, 0, 1);
-    produce("orders-eu", 0, 1, 1);
-    AtomicInteger calls = new AtomicInteger();
-    Subscription consumer =
-        client.subscribe(
-            ConsumerConfig.builder("g")
-                .patterns("orders-*")
-                .sessionTimeout(Duration.ofMillis(1_500))
-                .commitInterval(Duration.ofMillis(10))
-                .failurePolicy(
-                    FailurePolicy.builder()
-                        .maxAttempts(1)
-                        .retryTopics(Duration.ofMillis(10))
-                        .build())
-                .build(),
-            record -> {
-              if (value(record).equals("v1") && calls.getAndIncrement() == 0) {
-                throw new io.millrace.client.errors.RetryableFailureException("down");
-              }
-              see(record);
-            });
-    await().until(() -> seen.size() == 2);
-    assertThat(consumer.assignment()).contains(new TopicPartition("orders-eu.g.retry-1", 0));
-    GroupHeartbeatRequest asked = cluster.lastHeartbeat("g", cluster.members("g").get(0));
-    assertThat(asked.getTopicsList()).containsExactly("orders-*.g.retry-?");
-    assertThat(asked.getPatternsList()).containsExactly("orders-*");
-  }
-
-  /** Topic {@code one}, group {@code x.g} and topic {@code one.x}, group {@code g}. */
-  @Test
-  void groupsSharingARetryTopicGetOnlyTheirOwnRecords() {
-    cluster.createTopic("one.x", 1);
-    produce("one", 0, 1, 1);
-    produce("one.x", 0, 2, 1);
-    List<String> others = Collections.synchronizedList(new ArrayList<>());
-    FailurePolicy policy =
-        FailurePolicy.builder().maxAttempts(1).retryTopics(Duration.ofMillis(1)).build();
-    client.subscribe(config("one.x").failurePolicy(policy).build(), failsOnceThen(seen));
-    client.subscribe(
-        ConsumerConfig.builder("x.g", "one")
-            .sessionTimeout(Duration.ofMillis(1_500))
-            .commitInterval(Duration.ofMillis(10))
-            .failurePolicy(policy)
-            .build(),
-        failsOnceThen(others));
-    String shared = "one.x.g.retry-1";
-    await().until(() -> committed(shared, 0) == 2 && cluster.committed("x.g", shared, 0) == 2);
-    assertThat(seen).containsExactly("v2");
-    assertThat(others).containsExactly("v1");
-  }
-
-  private static RecordHandler<byte[], byte[]> failsOnceThen(List<String> handled) {
-    return record -> {
-      if (FailureHeaders.of(record) == null) {
-        throw new io.millrace.client.errors.RetryableFailureException("down");
+  void skipsRecordsRedrivenForAnotherGroup() {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      for (String group : List.of("g", "other")) {
+        var header = new Header(FailureHeaders.REDRIVE_GROUP, bytes(group));
+        producer.send(Records.keyed("one", "a", group).withHeaders(List.of(header)));
       }
-      handled.add(value(record));
-    };
-  }
-
-  @Test
-  void drainsRetryTopicsOfAnEarlierPolicy() {
-    cluster.createTopic("one.g.retry-3", 1);
-    produce("one.g.retry-3", 0, 0, 1);
-    produce("one", 0, 1, 1);
-    client.subscribe(
-        config("one")
-            .failurePolicy(FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP).build())
-            .build(),
-        this::see);
-    await().until(() -> committed("one.g.retry-3", 0) == 1 && committed("one", 0) == 1);
-    assertThat(seen).containsExactlyInAnyOrder("v0", "v1");
+    }
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> committed("one", 0) == 2);
+    assertThat(seen).containsExactly("g");
   }
 
   @Test
@@ -276,31 +203,37 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void quarantineDeadLettersTheKeyInOrder() {
-    produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
-    Subscription consumer =
+  void stopLeavesTheRecordAndItsKeyToTheNextOwner() {
+    produceKeyed("one", "a1", "a2");
+    var poison = new PermanentFailureException("poison");
+    FailurePolicy stop = FailurePolicy.builder().finalAction(FailurePolicy.Action.STOP).build();
+    Subscription subscription =
         client.subscribe(
-            config("one")
-                .failurePolicy(
-                    FailurePolicy.builder()
-                        .finalAction(FailurePolicy.Action.QUARANTINE_KEY)
-                        .build())
-                .build(),
+            config("one").failurePolicy(stop).workers(2).build(),
             record -> {
               see(record);
-              if (value(record).equals("a1")) {
-                throw new io.millrace.client.errors.PermanentFailureException("poison");
-              }
+              throw poison;
             });
-    await().until(() -> consumer.stats().deadLetters() == 3);
-    assertThat(seen).containsExactlyInAnyOrder("a1", "b1", "b2");
-    assertThat(cluster.values("one.g.dlq", 0)).containsExactly("a1", "a2", "a3");
-    await().until(() -> committed("one", 0) == 5);
-    assertThat(consumer.pausedKeys().get(0).quarantined()).isTrue();
+    assertThatThrownBy(subscription::awaitTermination)
+        .hasMessageContaining("offset 0 of one-0")
+        .hasRootCause(poison);
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> committed("one", 0) == 2);
+    assertThat(seen).containsExactly("a1", "a1", "a2");
+  }
 
-    consumer.resumeKey("one", bytes("a"));
-    produceKeyed("one", "a4");
-    await().until(() -> seen.contains("a4"));
+  @Test
+  void stopMakesPollThrowForAnUndeserializableRecord() {
+    produceKeyed("one", "a1");
+    FailurePolicy stop = FailurePolicy.builder().finalAction(FailurePolicy.Action.STOP).build();
+    var consumer =
+        client.consumer(
+            config("one").failurePolicy(stop).build(),
+            Serdes.string(),
+            JsonSerde.of(Integer.class));
+    assertThatThrownBy(() -> consumer.poll(Duration.ofMinutes(1)))
+        .hasMessageContaining("offset 0 of one-0");
+    assertThat(committed("one", 0)).isZero();
   }
 
   @Test

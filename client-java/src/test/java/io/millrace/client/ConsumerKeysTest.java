@@ -1,6 +1,5 @@
 package io.millrace.client;
 
-import static io.millrace.client.Records.bytes;
 import static io.millrace.client.Records.keyed;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -8,8 +7,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -17,11 +16,12 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** Tests key ordering and paused keys. */
+/** Tests key ordering. */
 class ConsumerKeysTest extends ConsumerFixture {
 
   @Test
@@ -60,7 +60,7 @@ class ConsumerKeysTest extends ConsumerFixture {
   }
 
   @Test
-  void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() {
+  void failingKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(keyed("one", "bad", "bad-0"));
       for (int i = 0; i < 2_000; i++) {
@@ -75,7 +75,7 @@ class ConsumerKeysTest extends ConsumerFixture {
             .prefetch(100)
             .workers(8)
             .failurePolicy(
-                FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build())
+                FailurePolicy.builder().backoff(Duration.ofHours(1), Duration.ofHours(1)).build())
             .build();
     MillraceClient first = other();
     Subscription consumer =
@@ -83,23 +83,12 @@ class ConsumerKeysTest extends ConsumerFixture {
             config,
             record -> {
               if (value(record).startsWith("bad")) {
-                throw new io.millrace.client.errors.PermanentFailureException("poison");
+                throw new RetryableFailureException("down");
               }
               see(record);
             });
-    await().until(() -> seen.size() == 2_000);
+    await().until(() -> consumer.stats().handled() == 2_000);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
-    List<PausedKey> paused = consumer.pausedKeys();
-    assertThat(paused).hasSize(1);
-    assertThat(paused.get(0).key()).isEqualTo(bytes("bad"));
-    assertThat(paused.get(0).offset()).isZero();
-    assertThat(paused.get(0).records()).isEqualTo(2);
-    assertThat(consumer.health()).contains("key 'bad' of one is paused").contains("poison");
-    await()
-        .until(
-            () ->
-                cluster.lastHeartbeat("g", cluster.members("g").get(0)).getNotesList().stream()
-                    .anyMatch(n -> n.getText().contains("key paused") && n.getOffset() == 0));
     consumer.commit(Duration.ofSeconds(2));
     assertThat(committed("one", 0)).isZero();
     first.abandon();
@@ -112,47 +101,27 @@ class ConsumerKeysTest extends ConsumerFixture {
   }
 
   @Test
-  void resumedKeyContinuesInOrder() {
-    produceKeyed("one", "a1", "b1", "a2", "b2", "a3");
-    AtomicBoolean broken = new AtomicBoolean(true);
-    Subscription consumer =
-        client.subscribe(
-            config("one")
-                .prefetch(1)
-                .failurePolicy(
-                    FailurePolicy.builder().finalAction(FailurePolicy.Action.PAUSE_KEY).build())
-                .build(),
-            record -> {
-              if (broken.get() && value(record).equals("a1")) {
-                throw new io.millrace.client.errors.PermanentFailureException("not yet");
-              }
-              see(record);
-            });
-    await().until(() -> seen.size() == 2 && consumer.pausedKeys().get(0).records() == 3);
-    broken.set(false);
-    assertThat(consumer.resumeKey("one", bytes("a"))).isTrue();
-    await().until(() -> seen.size() == 5);
-    assertThat(seen).containsExactly("b1", "b2", "a1", "a2", "a3");
-    assertThat(consumer.pausedKeys()).isEmpty();
-    await().until(() -> committed("one", 0) == 5);
-    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
-  }
-
-  @Test
-  void gapLimitStopsThePartitionUntilTheKeyResumes() {
+  void gapLimitStopsThePartitionUntilTheKeyContinues() {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 1_200; i++) {
         producer.send(keyed("one", "bad", "bad-" + i));
         producer.send(keyed("one", "k", "k-" + i));
       }
     }
-    Subscription consumer = client.subscribe(config("one").workers(2).build(), this::see);
-    consumer.pauseKey("one", bytes("bad"));
-    // Ignore records handled before the pause.
+    CountDownLatch unblock = new CountDownLatch(1);
+    Subscription consumer =
+        client.subscribe(
+            config("one").prefetch(5_000).workers(2).build(),
+            record -> {
+              if (record.offset() == 0) {
+                unblock.await();
+              }
+              see(record);
+            });
     await().until(() -> consumer.health().contains("commit gaps"));
     consumer.commit(Duration.ofSeconds(2));
     assertThat(seen.size()).isLessThan(2_400);
-    assertThat(consumer.resumeKey("one", bytes("bad"))).isTrue();
+    unblock.countDown();
     await().until(() -> seen.size() == 2_400);
     await().until(() -> committed("one", 0) == 2_400);
   }

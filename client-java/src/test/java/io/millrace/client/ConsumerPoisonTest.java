@@ -33,10 +33,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
 
   private enum Policy {
     IN_PLACE,
-    RETRY_TOPICS,
     DEAD_LETTER,
-    PAUSE_KEY,
-    QUARANTINE_KEY,
     CIRCUIT_BREAKER
   }
 
@@ -49,17 +46,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
               .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
               .circuitBreaker(CircuitBreaker.DISABLED)
               .build();
-      case RETRY_TOPICS ->
-          FailurePolicy.builder()
-              .maxAttempts(2)
-              .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-              .retryTopics(Duration.ofMillis(20), Duration.ofMillis(40))
-              // When the other keys are done, everything fails.
-              .circuitBreaker(CircuitBreaker.DISABLED)
-              .build();
       case DEAD_LETTER -> FailurePolicy.builder().build();
-      case PAUSE_KEY -> FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build();
-      case QUARANTINE_KEY -> FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build();
       // One failing key must not open even a sensitive breaker with unlimited retries.
       case CIRCUIT_BREAKER ->
           FailurePolicy.builder()
@@ -84,9 +71,8 @@ class ConsumerPoisonTest extends ConsumerFixture {
       }
     }
     int poison = (OTHERS + OTHERS_PER_POISON - 1) / OTHERS_PER_POISON;
-    boolean permanent = policy != Policy.IN_PLACE && policy != Policy.RETRY_TOPICS;
     RuntimeException failure =
-        permanent && policy != Policy.CIRCUIT_BREAKER
+        policy == Policy.DEAD_LETTER
             ? new PermanentFailureException("poison")
             : new RetryableFailureException("poison");
     CountDownLatch others = new CountDownLatch(OTHERS);
@@ -115,25 +101,11 @@ class ConsumerPoisonTest extends ConsumerFixture {
         assertThat(committed("one", 0)).isZero();
         assertThat(consumer.stats().unacknowledged()).isEqualTo(poison);
       }
-      case RETRY_TOPICS -> {
-        await()
-            .atMost(Duration.ofSeconds(60))
-            .until(() -> consumer.stats().deadLetters() == poison);
-        assertThat(consumer.stats().toRetryTopics()).isEqualTo(2 * poison);
-        await().until(() -> committed("one", 0) == OTHERS + poison);
-      }
-      case DEAD_LETTER, QUARANTINE_KEY -> {
+      case DEAD_LETTER -> {
         await().until(() -> consumer.stats().deadLetters() == poison);
         await().until(() -> committed("one", 0) == OTHERS + poison);
-        assertThat(consumer.stats().failed()).isEqualTo(policy == Policy.DEAD_LETTER ? poison : 1);
+        assertThat(consumer.stats().failed()).isEqualTo(poison);
         assertThat(cluster.values("one.g.dlq", 0)).hasSize(poison).first().isEqualTo("bad0");
-      }
-      case PAUSE_KEY -> {
-        await().until(() -> consumer.pausedKeys().get(0).records() == poison);
-        assertThat(consumer.stats().failed()).isEqualTo(1);
-        assertThat(consumer.stats().unacknowledged()).isZero();
-        consumer.commit(Duration.ofSeconds(5));
-        assertThat(committed("one", 0)).isZero();
       }
     }
   }

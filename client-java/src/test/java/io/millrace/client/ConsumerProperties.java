@@ -70,7 +70,6 @@ class ConsumerProperties {
     MillraceClient sender = newClient();
     Map<Integer, Integer> sent = produce(sender, topic, random);
     int records = sum(sent);
-    int pausedKey = random.nextInt(KEYS);
     Map<String, List<Integer>> handled = new ConcurrentHashMap<>();
     ConsumerConfig config =
         ConsumerConfig.builder("g", topic)
@@ -92,14 +91,6 @@ class ConsumerProperties {
       MillraceClient client = newClient();
       Subscription consumer = client.subscribe(config, record -> handle(record, handled));
       if (last) {
-        // A paused key must not block other keys, however long its queue is.
-        consumer.pauseKey(topic, Records.bytes("k" + pausedKey));
-        int others = records - sent.getOrDefault(pausedKey, 0);
-        await()
-            .atMost(Duration.ofSeconds(30))
-            .pollInterval(Duration.ofMillis(5))
-            .until(() -> handledWithout(handled, "k" + pausedKey) == others);
-        consumer.resumeKey(topic, Records.bytes("k" + pausedKey));
         await()
             .atMost(Duration.ofSeconds(30))
             .pollInterval(Duration.ofMillis(5))
@@ -120,9 +111,9 @@ class ConsumerProperties {
     check(handled, records);
   }
 
-  /** The same for a polling application that fails and acknowledges records at random. */
+  /** The same for a polling application that acknowledges records at random. */
   @Property(tries = 8, shrinking = ShrinkingMode.OFF)
-  void pollPreservesKeyOrderAcrossFailures(
+  void pollPreservesKeyOrderAcrossCrashes(
       @ForAll long seed,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
       @ForAll boolean manual,
@@ -139,14 +130,6 @@ class ConsumerProperties {
             .prefetch(prefetch)
             .sessionTimeout(Duration.ofMillis(500))
             .commitInterval(Duration.ofMillis(3))
-            .failurePolicy(
-                FailurePolicy.builder()
-                    .finalAction(FailurePolicy.Action.DROP)
-                    .maxAttempts(1_000)
-                    .backoff(Duration.ZERO, Duration.ofMillis(2))
-                    .retryBudget(1, 1_000)
-                    .circuitBreaker(CircuitBreaker.DISABLED)
-                    .build())
             .build();
     for (int life = 0; life <= deaths; life++) {
       boolean last = life == deaths;
@@ -191,20 +174,17 @@ class ConsumerProperties {
     for (ConsumerRecord<byte[], byte[]> record : out) {
       String key = new String(record.key(), UTF_8);
       boolean later = manual && (waiting.contains(key) || random.nextInt(4) == 0);
-      if (!consumer.isCurrent(record)) {
-        continue;
-      }
       if (later) {
         // To preserve order, also defer the key's later records.
         waiting.add(key);
         stay.add(record);
-      } else if (random.nextInt(6) == 0) {
-        assertThat(consumer.fail(record, new RetryableFailureException("random failure"))).isTrue();
       } else {
         handled
             .computeIfAbsent(key, k -> new ArrayList<>())
             .add(Integer.parseInt(new String(record.value(), UTF_8)));
-        assertThat(!manual || consumer.ack(record)).isTrue();
+        if (manual) {
+          consumer.ack(record); // False if the session has timed out.
+        }
       }
     }
     out.clear();
@@ -238,19 +218,6 @@ class ConsumerProperties {
 
   private static int sum(Map<Integer, Integer> counts) {
     return counts.values().stream().mapToInt(count -> count).sum();
-  }
-
-  /** Counts the distinct records of all keys but one. */
-  private static int handledWithout(Map<String, List<Integer>> handled, String key) {
-    int sum = 0;
-    for (Map.Entry<String, List<Integer>> each : handled.entrySet()) {
-      if (!each.getKey().equals(key)) {
-        synchronized (each.getValue()) {
-          sum += each.getValue().stream().mapToInt(number -> number).max().orElse(0);
-        }
-      }
-    }
-    return sum;
   }
 
   private static void handle(

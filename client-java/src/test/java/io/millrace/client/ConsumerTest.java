@@ -1,6 +1,5 @@
 package io.millrace.client;
 
-import static io.millrace.client.Records.bytes;
 import static io.millrace.client.Records.to;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -30,6 +29,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
@@ -172,20 +172,19 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void atMostOnceCloseUndoesTheCommitOfUndeliveredRecords() {
+  void atMostOnceCloseUndoesTheCommitOfUndeliveredRecords() throws Exception {
     produceKeyed("one", "a1", "b1", "a2", "b2", "a3", "b3");
-    Consumer<byte[], byte[]> consumer =
-        client.consumer(config("one").ackMode(AckMode.AT_MOST_ONCE).build());
-    consumer.pauseKey("one", bytes("a"));
-    // Any poll may return committed records, so collect them all.
-    await()
-        .until(
-            () -> {
-              consumer.poll(Duration.ZERO).forEach(this::see);
-              return committed("one", 0) == 6;
-            });
-    assertThat(seen).doesNotContain("a1", "a2", "a3");
-    consumer.close();
+    CompletableFuture<Subscription> first = new CompletableFuture<>();
+    first.complete(
+        client.subscribe(
+            config("one").ackMode(AckMode.AT_MOST_ONCE).build(),
+            record -> {
+              see(record);
+              await().until(() -> committed("one", 0) == 6);
+              first.get().close();
+            }));
+    first.join().awaitTermination();
+    assertThat(seen).containsExactly("a1");
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
 
     client.subscribe(config("one").build(), this::see);

@@ -83,14 +83,14 @@ class HeadersTest {
     List<Header> own = List.of(new Header("x", "1".getBytes(UTF_8)), new Header("x", null));
     FailureHeaders first =
         new FailureHeaders(
-            "orders", 3, 77, 1_000, "g", 1, 3, FailureKind.RETRYABLE, "down", "stack", 5, 6, 7);
+            "orders", 3, 77, 1_000, "g", 3, FailureKind.RETRYABLE, "down", "stack", 5, 6);
     List<Header> once = first.addTo(own);
     assertThat(FailureHeaders.of(record(once))).isEqualTo(first);
     assertThat(FailureHeaders.without(once)).isEqualTo(own);
 
     FailureHeaders second =
         new FailureHeaders(
-            "orders", 3, 77, 1_000, "g", 2, 6, FailureKind.UNKNOWN, "again", null, 5, 60, 0);
+            "orders", 3, 77, 1_000, "g", 6, FailureKind.UNKNOWN, "again", null, 5, 60);
     List<Header> twice = second.addTo(once);
     assertThat(FailureHeaders.of(record(twice))).isEqualTo(second);
     assertThat(FailureHeaders.without(twice)).isEqualTo(own);
@@ -106,14 +106,12 @@ class HeadersTest {
             0,
             0,
             "g",
-            0,
             1,
             FailureKind.UNKNOWN,
             "r".repeat(5_000),
             FailureHeaders.stackOf(new RuntimeException("s".repeat(9_000))),
             1,
-            1,
-            0);
+            1);
     FailureHeaders read = FailureHeaders.of(record(headers.addTo(List.of())));
     assertThat(read.reason()).hasSize(FailureHeaders.MAX_REASON_CHARS);
     assertThat(read.stack()).hasSize(FailureHeaders.MAX_STACK_CHARS);

@@ -22,7 +22,6 @@ import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -92,12 +91,11 @@ class DlqIT {
     assertThat(shown).contains("2 of 60 open dead letters", "\n\tat io.millrace.tools.DlqIT");
     assertThat(shown.lines().takeWhile(line -> !line.isEmpty())).hasSize(3);
     assertThat(json("dlq", "redrive", dlq, "--dry-run", "--output", "json"))
-        .extracting(
-            o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders.g.retry-1").getAsInt())
+        .extracting(o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders").getAsInt())
         .containsExactly(60, 60);
 
     assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--limit", "1").out())
-        .contains("the records are waiting in orders.g.retry-1: group g has no members");
+        .contains("the records are waiting in orders: group g has no members");
     assertThat(cluster.succeed("group", "why", "g").out())
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
@@ -170,11 +168,7 @@ class DlqIT {
     Subscription failing =
         client.subscribe(
             ConsumerConfig.builder("failing", "bills")
-                .failurePolicy(
-                    FailurePolicy.builder()
-                        .maxAttempts(1)
-                        .retryTopics(Duration.ofSeconds(3600))
-                        .build())
+                .failurePolicy(FailurePolicy.builder().maxAttempts(1).build())
                 .build(),
             record -> {
               if (record.offset() == 1) {
@@ -190,20 +184,16 @@ class DlqIT {
             () -> {
               assertThat(ofGroup(where(first), "slow").get("state").getAsString())
                   .isEqualTo("in flight");
-              assertThat(ofGroup(where(first), "failing").get("state").getAsString())
-                  .isEqualTo("retry due");
+              assertThat(failing.stats().handled()).isEqualTo(10);
             });
+    failing.commit(LONG);
     JsonObject inFlight = ofGroup(where(first), "slow");
     assertThat(inFlight.get("member").getAsString()).isNotEmpty();
-    assertThat(inFlight.get("host").getAsString()).contains("127.0.0.1");
-    JsonObject due = ofGroup(where(first), "failing");
-    assertThat(Instant.parse(due.get("dueAt").getAsString()))
-        .isBetween(Instant.now().plusSeconds(3_000), Instant.now().plusSeconds(3_600));
-    assertThat(due.get("copy").getAsString()).startsWith("bills.failing.retry-1/");
-    assertThat(due.get("detail").getAsString()).contains("1 attempt", "not now");
-    JsonObject copy = where(due.get("copy").getAsString());
-    assertThat(copy.get("origin").getAsString()).isEqualTo(first);
-    assertThat(ofGroup(copy, "failing").get("dueAt")).isEqualTo(due.get("dueAt"));
+    JsonObject failed = ofGroup(where(first), "failing");
+    assertThat(failed.get("attempts").getAsInt()).isEqualTo(1);
+    assertThat(failed.get("detail").getAsString()).contains("not now");
+    assertThat(where(failed.get("copy").getAsString()).get("origin").getAsString())
+        .isEqualTo(first);
 
     JsonObject waiting = where("bills/" + partition + "/11");
     assertThat(ofGroup(waiting, "slow").get("state").getAsString()).isEqualTo("waiting");
@@ -219,8 +209,6 @@ class DlqIT {
     assertThat(ofGroup(unsearched, "failing").get("state").getAsString()).isEqualTo("committed");
     assertThat(ofGroup(unsearched, "failing").get("detail").getAsString())
         .contains("not ruled out");
-    assertThat(unsearched.get("copiesSearch").getAsString())
-        .contains("0 records searched", "skipped");
     assertThat(unsearched.get("copiesSearchComplete").getAsBoolean()).isFalse();
 
     cluster.succeed("dlq", "purge", "bills.failing.dlq", "--key", "k0");
@@ -333,9 +321,7 @@ class DlqIT {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(ProducerRecord.of("large", null, new byte[4_096]));
     }
-    assertThat(
-            cluster.fail(
-                "consume", "large", "--group", "g", "--fail-rate", "100%", "--no-retry-topics"))
+    assertThat(cluster.fail("consume", "large", "--group", "g", "--fail-rate", "100%"))
         .contains("offset 0 of large-0 cannot be copied to large.g.dlq");
   }
 }

@@ -8,14 +8,8 @@ import io.millrace.client.ClientDeath;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.FailurePolicy.Action;
-import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -26,8 +20,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -39,54 +32,43 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(300)
 class ConsumerBoundsIT extends ConsumerGroupFixture {
 
-  /** Records after a paused key. Use -Dmillrace.group.later=100000 for a long run. */
+  /** Records after a stuck key. Use -Dmillrace.group.later=100000 for a long run. */
   private static final int LATER = Integer.getInteger("millrace.group.later", 20_000);
 
-  private static final int LATER_PER_PAUSED = 500;
+  private static final int LATER_PER_STUCK = LATER / 40;
 
   @Test
-  void pausedKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() throws Exception {
+  void stuckKeyDoesNotBlockOthersAndIsTheOnlyOneRedelivered() throws Exception {
     createTopic(1);
     List<String> bad = new ArrayList<>();
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < LATER; i++) {
-        if (i % LATER_PER_PAUSED == 0) {
+        if (i % LATER_PER_STUCK == 0) {
           bad.add("bad" + i);
           producer.sendBlocking(record("bad", "bad" + i), Duration.ofSeconds(10));
         }
         producer.sendBlocking(record("k" + i % 500, "v" + i), Duration.ofSeconds(10));
       }
     }
-    ConsumerConfig config =
-        config()
-            .prefetch(100)
-            .workers(8)
-            .failurePolicy(FailurePolicy.builder().finalAction(Action.PAUSE_KEY).build())
-            .build();
+    ConsumerConfig config = config().prefetch(100).workers(8).build();
     MillraceClient dying = newClient();
     Subscription consumer =
         dying.subscribe(
             config,
             record -> {
               if (value(record).startsWith("bad")) {
-                throw new PermanentFailureException("poison");
+                new CountDownLatch(1).await();
               }
               see(record);
             });
-    await().atMost(LONG).until(() -> seen.size() == LATER);
+    await().atMost(LONG).until(() -> consumer.stats().handled() == LATER);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
-    assertThat(consumer.stats().failed()).isEqualTo(1);
-    assertThat(consumer.health())
-        .contains("key 'bad' of " + topic + " is paused")
-        .doesNotContain("commit gaps");
-    await().until(() -> pausedRecords(consumer) == bad.size());
-    // The note also reaches `group describe`.
-    await().atMost(LONG).until(() -> !pausedNotes().isEmpty());
-    MemberNote note = pausedNotes().get(0);
+    await().atMost(LONG).until(() -> !notes().isEmpty());
+    MemberNote note = notes().get(0);
     assertThat(note.getKey().toStringUtf8()).isEqualTo("bad");
     assertThat(note.getOffset()).isZero();
     assertThat(note.getSinceMillis()).isPositive();
-    assertThat(note.getText()).contains("key paused").contains("poison");
+    assertThat(note.getText()).contains("handling offset 0");
 
     consumer.commit(Duration.ofSeconds(5));
     ClientDeath.of(dying);
@@ -99,12 +81,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
     next.commit(Duration.ofSeconds(5));
   }
 
-  private static int pausedRecords(Subscription consumer) {
-    List<PausedKey> paused = consumer.pausedKeys();
-    return paused.isEmpty() ? 0 : paused.get(0).records();
-  }
-
-  private List<MemberNote> pausedNotes()
+  private List<MemberNote> notes()
       throws InterruptedException, ExecutionException, TimeoutException {
     return ClusterOperations.of(client.admin())
         .describeGroup(group)
@@ -202,48 +179,5 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         record -> started.add(value(record)));
     await().atMost(LONG).until(() -> started.size() == 40);
     assertThat(started).containsExactlyInAnyOrderElementsOf(later);
-  }
-
-  @Test
-  void failedPollRecordsAreRedeliveredInKeyOrder() throws Exception {
-    createTopic(3);
-    produce(0, 90, 9);
-    Set<String> failed = ConcurrentHashMap.newKeySet();
-    try (Consumer<byte[], byte[]> consumer =
-        client.consumer(
-            config()
-                .prefetch(20)
-                .failurePolicy(
-                    FailurePolicy.builder()
-                        .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
-                        .build())
-                .build())) {
-      await()
-          .atMost(LONG)
-          .until(
-              () -> {
-                for (var record : consumer.poll(Duration.ofMillis(100))) {
-                  if (!consumer.isCurrent(record)) {
-                    continue;
-                  }
-                  if (value(record).endsWith("5") && failed.add(value(record))) {
-                    consumer.fail(record, new RetryableFailureException("the first time"));
-                  } else {
-                    see(record);
-                  }
-                }
-                return seen.size() == 90;
-              });
-      consumer.commit(Duration.ofSeconds(5));
-      assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(20);
-      assertThat(consumer.stats().deadLetters()).isZero();
-    }
-    for (int key = 0; key < 9; key++) {
-      int of = key;
-      assertThat(seen.stream().filter(v -> Integer.parseInt(v.substring(1)) % 9 == of))
-          .hasSize(10)
-          .isSortedAccordingTo(
-              (a, b) -> Integer.parseInt(a.substring(1)) - Integer.parseInt(b.substring(1)));
-    }
   }
 }

@@ -11,9 +11,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.FailurePolicy.Action;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
@@ -207,7 +205,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   // Failures
 
   @Test
-  void poisonRecordPassesThroughRetryTopicsWhileOthersContinue() throws Exception {
+  void poisonRecordIsDeadLetteredWhileOthersContinue() throws Exception {
     createTopic(3);
     produce(0, 300, 100);
     Subscription consumer =
@@ -218,7 +216,6 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
                     FailurePolicy.builder()
                         .maxAttempts(2)
                         .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
-                        .retryTopics(Duration.ofMillis(200), Duration.ofMillis(400))
                         .build())
                 .build(),
             record -> {
@@ -235,36 +232,9 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     assertThat(dead).hasSize(1);
     FailureHeaders headers = FailureHeaders.of(dead.get(0));
     assertThat(value(dead.get(0))).isEqualTo("v7");
-    assertThat(headers.attempts()).isEqualTo(6);
+    assertThat(headers.attempts()).isEqualTo(2);
     assertThat(headers.originTopic()).isEqualTo(topic);
-    assertThat(headers.lastFailureMillis() - headers.firstFailureMillis())
-        .isGreaterThanOrEqualTo(600);
     consumer.commit(Duration.ofSeconds(5));
-  }
-
-  @Test
-  void quarantineDeadLettersTheKeyInOrder() throws Exception {
-    createTopic(1);
-    produce(0, 40, 4);
-    Subscription consumer =
-        client.subscribe(
-            config()
-                .workers(4)
-                .failurePolicy(FailurePolicy.builder().finalAction(Action.QUARANTINE_KEY).build())
-                .build(),
-            record -> {
-              if (value(record).equals("v2")) {
-                throw new PermanentFailureException("poison");
-              }
-              see(record);
-            });
-    await().atMost(LONG).until(() -> consumer.stats().deadLetters() == 10 && seen.size() == 30);
-    List<String> dead =
-        readAll(ConsumerConfig.deadLetterTopic(topic, group)).stream()
-            .map(ConsumerGroupFixture::value)
-            .toList();
-    assertThat(dead)
-        .containsExactly("v2", "v6", "v10", "v14", "v18", "v22", "v26", "v30", "v34", "v38");
   }
 
   // Brokers

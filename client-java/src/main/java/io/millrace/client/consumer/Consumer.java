@@ -23,8 +23,9 @@ import java.util.List;
  * }</pre>
  *
  * <p>By default, each poll acknowledges the records of the previous one; see {@link AckMode}. A
- * record that cannot be deserialized is not returned. It is logged and passed to the {@link
- * FailurePolicy}, which by default writes its original bytes to the dead-letter topic.
+ * record that cannot be deserialized is not returned. It is logged and gets the final action of the
+ * {@link FailurePolicy}, which by default writes its original bytes to the dead-letter topic. The
+ * application handles all other failures itself.
  *
  * <p>Only one thread at a time may call {@link #poll} or {@link #commit}. All other methods are
  * thread-safe.
@@ -47,23 +48,4 @@ public interface Consumer<K, V> extends GroupMember {
 
   /** Makes the current poll return without waiting, or the next one if none is in progress. */
   void wakeup();
-
-  /**
-   * Passes a record to the {@link FailurePolicy} instead of acknowledging it. In {@link
-   * AckMode#AT_LEAST_ONCE}, call this before the next poll.
-   *
-   * <p>A retry is returned by a later poll. To preserve the {@link Ordering}, later unacknowledged
-   * records with the same key are recalled and returned again after the failed one, one at a time.
-   * Use {@link #isCurrent} to skip recalled records.
-   *
-   * @return false if the record is no longer current
-   * @throws IllegalStateException in {@link AckMode#AT_MOST_ONCE}
-   */
-  boolean fail(ConsumerRecord<K, V> record, Exception cause);
-
-  /**
-   * Returns whether the application should still process a polled record. This is false once the
-   * record is acknowledged, failed or recalled, or its partition is lost.
-   */
-  boolean isCurrent(ConsumerRecord<K, V> record);
 }

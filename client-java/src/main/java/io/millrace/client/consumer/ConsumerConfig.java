@@ -21,11 +21,11 @@ import java.util.Properties;
  */
 public final class ConsumerConfig {
 
-  /** The limit on topic plus group name that keeps retry and dead-letter topic names legal. */
-  private static final int MAX_COMBINED_NAME_LENGTH = 239;
+  /** The limit on topic plus group name that keeps dead-letter topic names legal. */
+  private static final int MAX_COMBINED_NAME_LENGTH = 244;
 
-  /** The number of topics and patterns that fit in a heartbeat along with their retry topics. */
-  private static final int MAX_SUBSCRIBED = 499;
+  /** The number of topics and patterns that fit in a heartbeat. */
+  private static final int MAX_SUBSCRIBED = 999;
 
   private final String group;
   private final List<String> topics;
@@ -137,11 +137,6 @@ public final class ConsumerConfig {
     return topic + "." + group + ".dlq";
   }
 
-  /** Returns the name of a group's retry topic for {@code topic}. Stages start at 1. */
-  public static String retryTopic(String topic, String group, int stage) {
-    return topic + "." + group + ".retry-" + stage;
-  }
-
   public String group() {
     return group;
   }
@@ -248,7 +243,7 @@ public final class ConsumerConfig {
 
     /**
      * Also subscribes to topics that match these globs, where {@code *} matches any characters and
-     * {@code ?} matches one. Retry and dead-letter topics never match.
+     * {@code ?} matches one. Dead-letter topics never match.
      */
     public Builder patterns(String... patterns) {
       this.patterns = List.of(patterns);

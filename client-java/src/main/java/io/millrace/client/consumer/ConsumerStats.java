@@ -6,7 +6,6 @@ package io.millrace.client.consumer;
  * @param handled records processed successfully
  * @param failed failed attempts, including deserialization failures
  * @param retriedInPlace attempts that followed a failure of the same record
- * @param toRetryTopics records written to a retry topic
  * @param deadLetters records written to the dead-letter topic
  * @param dropped records discarded after their last attempt
  * @param recordsLost records deleted by retention before they were processed
@@ -20,7 +19,6 @@ public record ConsumerStats(
     long handled,
     long failed,
     long retriedInPlace,
-    long toRetryTopics,
     long deadLetters,
     long dropped,
     long recordsLost,

@@ -9,22 +9,20 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The origin and failure history of a record in a retry or dead-letter topic. Each field is stored
- * as a UTF-8 header. Times are in milliseconds since the epoch.
+ * The origin and failure history of a record in a dead-letter topic. Each field is stored as a
+ * UTF-8 header. Times are in milliseconds since the epoch.
  *
  * @param originTopic the topic that the record was originally produced to
  * @param originPartition the original partition
  * @param originOffset the original offset
  * @param originTimestampMillis the original timestamp
- * @param group the consumer group that failed to process the record
- * @param stage the latest retry topic that the record has reached, or 0
- * @param attempts the number of attempts in all topics
+ * @param group the consumer group or queue group that failed to process the record
+ * @param attempts the number of attempts
  * @param kind the classification of the last failure
  * @param reason the class and message of the last exception, or null
  * @param stack its stack trace, truncated to {@link #MAX_STACK_CHARS}, or null
  * @param firstFailureMillis the time of the first failure
  * @param lastFailureMillis the time of the last failure
- * @param dueMillis the earliest time for the next attempt, or 0 for no delay
  */
 public record FailureHeaders(
     String originTopic,
@@ -32,28 +30,27 @@ public record FailureHeaders(
     long originOffset,
     long originTimestampMillis,
     String group,
-    int stage,
     int attempts,
     FailureKind kind,
     String reason,
     String stack,
     long firstFailureMillis,
-    long lastFailureMillis,
-    long dueMillis) {
+    long lastFailureMillis) {
 
   public static final String ORIGIN_TOPIC = "failure-origin-topic";
   public static final String ORIGIN_PARTITION = "failure-origin-partition";
   public static final String ORIGIN_OFFSET = "failure-origin-offset";
   public static final String ORIGIN_TIMESTAMP = "failure-origin-timestamp";
   public static final String GROUP = "failure-group";
-  public static final String STAGE = "failure-stage";
   public static final String ATTEMPTS = "failure-attempts";
   public static final String KIND = "failure-kind";
   public static final String REASON = "failure-reason";
   public static final String STACK = "failure-stack";
   public static final String FIRST_AT = "failure-first-at";
   public static final String LAST_AT = "failure-last-at";
-  public static final String DUE_AT = "failure-due-at";
+
+  /** Names the only group that should process a redriven dead letter. Other groups skip it. */
+  public static final String REDRIVE_GROUP = "redrive-group";
 
   public static final int MAX_STACK_CHARS = 4_096;
   public static final int MAX_REASON_CHARS = 1_024;
@@ -65,14 +62,13 @@ public record FailureHeaders(
           ORIGIN_OFFSET,
           ORIGIN_TIMESTAMP,
           GROUP,
-          STAGE,
           ATTEMPTS,
           KIND,
           REASON,
           STACK,
           FIRST_AT,
           LAST_AT,
-          DUE_AT);
+          REDRIVE_GROUP);
 
   /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
@@ -87,28 +83,18 @@ public record FailureHeaders(
         number(headers, ORIGIN_OFFSET, -1),
         number(headers, ORIGIN_TIMESTAMP, record.timestampMillis()),
         TextHeaders.text(headers, GROUP),
-        (int) number(headers, STAGE, 0),
         (int) number(headers, ATTEMPTS, 0),
         kind(TextHeaders.text(headers, KIND)),
         TextHeaders.text(headers, REASON),
         TextHeaders.text(headers, STACK),
         number(headers, FIRST_AT, 0),
-        number(headers, LAST_AT, 0),
-        number(headers, DUE_AT, 0));
+        number(headers, LAST_AT, 0));
   }
 
-  /** Reads only {@link #dueMillis()}. */
-  public static long dueAt(List<Header> headers) {
-    return number(headers, DUE_AT, 0);
-  }
-
-  /**
-   * Returns false if the headers name another group. Groups can share a retry topic by accident, as
-   * with topic {@code a.b} in group {@code c} and topic {@code a} in group {@code b.c}.
-   */
-  public static boolean belongsTo(String group, List<Header> headers) {
-    String failed = TextHeaders.text(headers, GROUP);
-    return failed == null || failed.equals(group);
+  /** Returns false for a dead letter that was redriven for another group. */
+  public static boolean isAddressedTo(String group, List<Header> headers) {
+    String target = TextHeaders.text(headers, REDRIVE_GROUP);
+    return target == null || target.equals(group);
   }
 
   private static long number(List<Header> headers, String name, long defaultValue) {
@@ -125,40 +111,20 @@ public record FailureHeaders(
     return FailureKind.UNKNOWN;
   }
 
-  /** Returns a copy for the given retry topic and due time. */
-  public FailureHeaders withRetry(int newStage, long newDueMillis) {
+  /** Returns a copy without the reason and the stack trace. */
+  public FailureHeaders withoutDetails() {
     return new FailureHeaders(
         originTopic,
         originPartition,
         originOffset,
         originTimestampMillis,
         group,
-        newStage,
         attempts,
         kind,
-        reason,
-        stack,
+        null,
+        null,
         firstFailureMillis,
-        lastFailureMillis,
-        newDueMillis);
-  }
-
-  /** Returns a copy with another reason and stack trace. Either may be null. */
-  public FailureHeaders withDetails(String newReason, String newStack) {
-    return new FailureHeaders(
-        originTopic,
-        originPartition,
-        originOffset,
-        originTimestampMillis,
-        group,
-        stage,
-        attempts,
-        kind,
-        newReason,
-        newStack,
-        firstFailureMillis,
-        lastFailureMillis,
-        dueMillis);
+        lastFailureMillis);
   }
 
   /** Returns the given headers without any failure headers. */
@@ -174,14 +140,12 @@ public record FailureHeaders(
     TextHeaders.add(all, ORIGIN_OFFSET, originOffset);
     TextHeaders.add(all, ORIGIN_TIMESTAMP, originTimestampMillis);
     TextHeaders.add(all, GROUP, group);
-    TextHeaders.add(all, STAGE, stage);
     TextHeaders.add(all, ATTEMPTS, attempts);
     TextHeaders.add(all, KIND, kind);
     TextHeaders.add(all, REASON, truncate(reason, MAX_REASON_CHARS));
     TextHeaders.add(all, STACK, truncate(stack, MAX_STACK_CHARS));
     TextHeaders.add(all, FIRST_AT, firstFailureMillis);
     TextHeaders.add(all, LAST_AT, lastFailureMillis);
-    TextHeaders.add(all, DUE_AT, dueMillis);
     return all;
   }
 

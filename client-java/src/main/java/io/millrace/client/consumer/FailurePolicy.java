@@ -2,7 +2,6 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
 import java.time.Duration;
-import java.util.List;
 import java.util.function.Function;
 
 /**
@@ -11,7 +10,6 @@ import java.util.function.Function;
  * <ol>
  *   <li>The record is retried in place with exponential backoff. Later records with the same key
  *       wait, but no worker is blocked.
- *   <li>If retry topics are configured, the record moves to each of them in turn.
  *   <li>The final {@link Action} is taken. A {@link FailureKind#PERMANENT} failure skips to this
  *       step.
  * </ol>
@@ -24,8 +22,8 @@ import java.util.function.Function;
  *         .build();
  * }</pre>
  *
- * <p>A record that moves to another topic is committed only after its copy is acknowledged, so it
- * can be duplicated but not lost. The copy has the original key, value and headers, plus {@link
+ * <p>A dead-lettered record is committed only after its copy is acknowledged, so it can be
+ * duplicated but not lost. The copy has the original key, value and headers, plus {@link
  * FailureHeaders}. Instances are immutable.
  */
 public final class FailurePolicy {
@@ -35,22 +33,13 @@ public final class FailurePolicy {
     /** Writes the record to the dead-letter topic and continues with the key's next record. */
     DEAD_LETTER,
     /**
-     * Stops delivering the key until {@link GroupMember#resumeKey}, a restart or a rebalance of its
-     * partition. Its records stay uncommitted. Other keys continue until the partition has 1,000
-     * unprocessed records.
+     * Stops the member with an error. The record stays uncommitted, so no later record with its key
+     * is processed. Other records since the last commit are redelivered as well.
      */
-    PAUSE_KEY,
-    /**
-     * Writes the record and all later records with its key to the dead-letter topic, in order,
-     * until {@link GroupMember#resumeKey}, a restart or a rebalance of its partition.
-     */
-    QUARANTINE_KEY,
+    STOP,
     /** Logs and discards the record. */
     DROP
   }
-
-  /** The limit that keeps the number of a retry topic to one digit. */
-  public static final int MAX_RETRY_TOPICS = 9;
 
   private final Function<Throwable, FailureKind> classifier;
   private final int maxRetryableAttempts;
@@ -59,7 +48,6 @@ public final class FailurePolicy {
   private final Duration maxBackoff;
   private final double retriesPerSuccess;
   private final double retriesPerSecond;
-  private final List<Duration> retryTopicDelays;
   private final Action finalAction;
   private final CircuitBreaker circuitBreaker;
 
@@ -71,7 +59,6 @@ public final class FailurePolicy {
     maxBackoff = builder.maxBackoff;
     retriesPerSuccess = builder.retriesPerSuccess;
     retriesPerSecond = builder.retriesPerSecond;
-    retryTopicDelays = builder.retryTopicDelays;
     finalAction = builder.finalAction;
     circuitBreaker = builder.circuitBreaker;
   }
@@ -109,10 +96,6 @@ public final class FailurePolicy {
     return retriesPerSecond;
   }
 
-  public List<Duration> retryTopicDelays() {
-    return retryTopicDelays;
-  }
-
   public Action finalAction() {
     return finalAction;
   }
@@ -130,7 +113,6 @@ public final class FailurePolicy {
     private Duration maxBackoff = Duration.ofSeconds(5);
     private double retriesPerSuccess = 0.2;
     private double retriesPerSecond = 10;
-    private List<Duration> retryTopicDelays = List.of();
     private Action finalAction = Action.DEAD_LETTER;
     private CircuitBreaker circuitBreaker = CircuitBreaker.DEFAULT;
 
@@ -169,8 +151,7 @@ public final class FailurePolicy {
 
     /**
      * Limits retries in place so that they do not overload a failing dependency. When the budget is
-     * exhausted, a record moves to the next retry topic or, if there is none, waits for the maximum
-     * backoff.
+     * exhausted, a record waits for the maximum backoff.
      *
      * @param perSuccess retries earned by each successful record, from 0 to 1. Default: 0.2.
      * @param perSecond retries earned every second. Default: 10.
@@ -180,19 +161,6 @@ public final class FailurePolicy {
       Checks.notNegative("perSecond", perSecond);
       this.retriesPerSuccess = perSuccess;
       this.retriesPerSecond = perSecond;
-      return this;
-    }
-
-    /**
-     * Enables one retry topic for each delay. <b>Retry topics break ordering:</b> later records
-     * with the same key are processed while the failed record waits. Default: none.
-     */
-    public Builder retryTopics(Duration... delays) {
-      Checks.between("number of retry topics", delays.length, 0, MAX_RETRY_TOPICS);
-      for (Duration delay : delays) {
-        Checks.between("retry topic delay", delay, Duration.ofMillis(1), Duration.ofDays(30));
-      }
-      this.retryTopicDelays = List.of(delays);
       return this;
     }
 

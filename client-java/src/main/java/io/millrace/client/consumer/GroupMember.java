@@ -6,7 +6,6 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
@@ -54,24 +53,6 @@ public interface GroupMember extends AutoCloseable {
 
   /** Reverses {@link #pause}. */
   void resume(Collection<TopicPartition> partitions);
-
-  /**
-   * Stops delivering records with the given serialized key.
-   *
-   * @throws IllegalStateException unless the ordering is {@link Ordering#KEY}
-   */
-  void pauseKey(String topic, byte[] key);
-
-  /**
-   * Resumes a paused or quarantined key.
-   *
-   * @param topic the topic that the records were originally produced to
-   * @return false if the key was neither paused nor quarantined
-   */
-  boolean resumeKey(String topic, byte[] key);
-
-  /** Returns the paused and quarantined keys. */
-  List<PausedKey> pausedKeys();
 
   /**
    * Continues from {@code offset} and commits it, even if it is below the committed offset.

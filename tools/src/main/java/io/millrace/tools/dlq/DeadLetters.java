@@ -80,7 +80,7 @@ public final class DeadLetters {
     return topic;
   }
 
-  List<TopicPartition> partitions() {
+  public List<TopicPartition> partitions() {
     return partitions;
   }
 
@@ -135,7 +135,7 @@ public final class DeadLetters {
     }
   }
 
-  private boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
+  public boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
     TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
     CommittedOffset mark = marks.get(tp);
     return mark == null || !mark.isProcessed(letter.offset());

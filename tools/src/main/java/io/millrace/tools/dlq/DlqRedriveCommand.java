@@ -23,8 +23,8 @@ import picocli.CommandLine.Option;
     name = "redrive",
     description = {
       "Send dead letters back for processing, oldest first and in order for each key.",
-      "Records go to the group's first retry topic, which is created if needed, so other groups do"
-          + " not receive them again. The command stops if too many fail again."
+      "Records are appended to their original topic with a header that makes other groups skip"
+          + " them. The command stops if too many fail again."
     })
 final class DlqRedriveCommand implements Callable<Integer> {
   private static final long MIN_RETURNED = 5;
@@ -84,7 +84,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("topic", topic);
       fields.put("redriven", result.sent());
-      fields.put("faifailover", result.returned());
+      fields.put("failedAgain", result.returned());
       fields.put("stopped", result.stopped());
       List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client, result);
       fields.put("groupsWithoutMembers", emptyGroups);

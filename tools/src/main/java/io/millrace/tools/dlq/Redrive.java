@@ -1,15 +1,10 @@
 package io.millrace.tools.dlq;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.internal.dispatch.FailurePublisher;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
@@ -23,7 +18,6 @@ import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Throttler;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
@@ -31,12 +25,12 @@ import java.util.TreeSet;
 /**
  * Sends dead letters back for processing.
  *
- * <p>A record goes to its group's first retry topic, which no other group reads, or to the original
- * topic if its headers name no group. Records are sent one at a time to preserve their order, and
- * are marked after they are acknowledged. After a crash, the next run may resend a few.
+ * <p>A record is appended to its original topic, with a header that makes all other groups skip it.
+ * Records are sent one at a time to preserve their order, and are marked after they are
+ * acknowledged. After a crash, the next run may resend a few.
  *
- * <p>Each record carries the id of this run. The run counts that id in the dead-letter topic and
- * the later retry topics, and stops if too many records fail again. Not thread-safe.
+ * <p>Each record carries the id of this run. The run counts that id in the dead-letter topic, and
+ * stops if too many records fail again. Not thread-safe.
  */
 final class Redrive {
 
@@ -75,7 +69,6 @@ final class Redrive {
   private final Plan plan;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
-  private final Set<String> topics;
   private final Set<String> targets = new TreeSet<>();
   private final Set<String> groups = new TreeSet<>();
   private Reader<byte[], byte[]> watch;
@@ -83,13 +76,11 @@ final class Redrive {
   private long returned;
   private boolean stopped;
 
-  Redrive(MillraceClient client, DeadLetters letters, Plan plan, Duration timeout)
-      throws InterruptedException {
+  Redrive(MillraceClient client, DeadLetters letters, Plan plan, Duration timeout) {
     this.client = client;
     this.letters = letters;
     this.plan = plan;
     this.timeout = timeout;
-    this.topics = new HashSet<>(Calls.await(client.admin().listTopics(), timeout));
   }
 
   Result run(Progress progress) throws InterruptedException {
@@ -109,7 +100,6 @@ final class Redrive {
               marker.checkCanMark(letter);
               throttler.await();
               ProducerRecord<byte[], byte[]> copy = copy(letter);
-              createIfMissingRetryTopic(copy.topic());
               Calls.await(producer.send(copy), timeout);
               targets.add(copy.topic());
               FailureHeaders headers = FailureHeaders.of(letter);
@@ -146,20 +136,6 @@ final class Redrive {
   /** Returns the topic to which a dead letter is sent. */
   String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
-    String origin = origin(letter, headers);
-    String group = headers == null ? null : headers.group();
-    return group == null ? origin : ConsumerConfig.retryTopic(origin, group, 1);
-  }
-
-  /** Members always subscribe to their retry topics, even if their failure policy uses none. */
-  private void createIfMissingRetryTopic(String topic) throws InterruptedException {
-    if (topic.endsWith(".retry-1") && topics.add(topic)) {
-      TopicDescription model = Calls.await(client.admin().describeTopic(letters.topic()), timeout);
-      Calls.await(client.admin().createTopic(FailurePublisher.specLike(model, topic)), timeout);
-    }
-  }
-
-  private String origin(ConsumerRecord<byte[], byte[]> letter, FailureHeaders headers) {
     if (headers != null) {
       return headers.originTopic();
     }
@@ -169,36 +145,21 @@ final class Redrive {
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }
 
+  /** The copy gets a new timestamp, so that neither retention nor a TTL removes it at once. */
   private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter) {
-    FailureHeaders before = FailureHeaders.of(letter);
-    String target = target(letter);
-    boolean toRetryTopic = before != null && !target.equals(before.originTopic());
-    List<Header> headers =
-        new ArrayList<>(
-            toRetryTopic
-                ? before.withRetry(1, 0).withDetails(before.reason(), null).addTo(letter.headers())
-                : FailureHeaders.without(letter.headers()));
-    headers.removeIf(h -> h.key().equals(RUN));
-    headers.add(new Header(RUN, run.getBytes(UTF_8)));
-    ProducerRecord<byte[], byte[]> copy =
-        ProducerRecord.of(target, letter.key(), letter.value()).withHeaders(headers);
-    return letter.timestampMillis() < 0 ? copy : copy.withTimestamp(letter.timestampMillis());
+    List<Header> headers = new ArrayList<>(FailureHeaders.without(letter.headers()));
+    headers.removeIf(header -> header.key().equals(RUN));
+    TextHeaders.add(headers, RUN, run);
+    TextHeaders.add(
+        headers,
+        FailureHeaders.REDRIVE_GROUP,
+        TextHeaders.text(letter.headers(), FailureHeaders.GROUP));
+    return ProducerRecord.of(target(letter), letter.key(), letter.value()).withHeaders(headers);
   }
 
-  /** Starts watching the topics in which a redriven record would appear if it failed again. */
+  /** Starts watching the dead-letter topic for records that fail again. */
   private void watchFromNow() throws InterruptedException {
-    String base =
-        letters.topic().substring(0, letters.topic().length() - DeadLetters.SUFFIX.length());
-    List<TopicPartition> watched = new ArrayList<>(letters.partitions());
-    for (String topic : topics) {
-      boolean later = topic.startsWith(base + ".retry-") && !topic.endsWith(".retry-1");
-      if (later) {
-        int count = Calls.await(client.admin().describeTopic(topic), timeout).partitions().size();
-        for (int p = 0; p < count; p++) {
-          watched.add(new TopicPartition(topic, p));
-        }
-      }
-    }
+    List<TopicPartition> watched = letters.partitions();
     watch.assign(watched);
     var ends = Calls.await(client.admin().listOffsets(watched, OffsetSpec.latest()), timeout);
     ends.forEach((tp, end) -> watch.seek(tp, end.offset()));

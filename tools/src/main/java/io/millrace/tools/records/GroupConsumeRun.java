@@ -129,7 +129,7 @@ final class GroupConsumeRun {
   }
 
   private static long finished(ConsumerStats stats) {
-    return stats.handled() + stats.toRetryTopics() + stats.deadLetters() + stats.dropped();
+    return stats.handled() + stats.deadLetters() + stats.dropped();
   }
 
   String summary(ConsumerStats stats) {
@@ -140,7 +140,6 @@ final class GroupConsumeRun {
             .append(Formats.count(Math.round(stats.handled() / seconds)))
             .append(" records/s");
     add(text, stats.failed(), "failed attempts");
-    add(text, stats.toRetryTopics(), "to retry topics");
     add(text, stats.deadLetters(), "dead letters");
     add(text, stats.recordsLost(), "deleted by retention");
     add(text, stats.staleResults(), "handled after the partition was lost");

@@ -52,11 +52,6 @@ final class GroupOptions {
       description = "Percentage of attempts that fail on purpose, such as 1%%.")
   private double failPercent;
 
-  @Option(
-      names = "--no-retry-topics",
-      description = "Dead-letter a record after three attempts, without 11 minutes of retries.")
-  private boolean noRetryTopics;
-
   long workNanos() {
     return work.toNanos();
   }
@@ -75,9 +70,6 @@ final class GroupOptions {
           case none -> AckMode.MANUAL;
         };
     FailurePolicy.Builder policy = FailurePolicy.builder().maxAttempts(3);
-    if (!noRetryTopics) {
-      policy.retryTopics(Duration.ofSeconds(5), Duration.ofMinutes(1), Duration.ofMinutes(10));
-    }
     return ConsumerConfig.builder(group, topic)
         .ackMode(mode)
         .workers(workers)

@@ -143,12 +143,10 @@ public final class TopicCommand {
                       // The deletion has succeeded even if the listing fails.
                       .thenCompose(done -> admin.listTopics().exceptionally(e -> List.of())));
       context.progress().step("topic " + topic + " deleted");
-      Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.(retry-\\d+|dlq)");
+      Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.dlq");
       List<String> left = others.stream().filter(ofGroups.asMatchPredicate()).toList();
       if (!left.isEmpty()) {
-        context
-            .progress()
-            .step("Its retry and dead-letter topics were kept: " + String.join(", ", left));
+        context.progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
       }
       return ExitCodes.OK;
     }

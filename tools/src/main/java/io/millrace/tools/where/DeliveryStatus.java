@@ -1,250 +1,108 @@
 package io.millrace.tools.where;
 
+import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.inspect.Formats;
-import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.protocol.message.OffsetRange;
-import java.util.ArrayList;
+import java.time.Instant;
 import java.util.Arrays;
-import java.util.Comparator;
 import java.util.List;
-import java.util.Optional;
+import java.util.Locale;
+import java.util.Objects;
 
 /**
- * The delivery state of one record for one consumer group.
+ * The delivery state of one record in one group, as the partition's leader reports it.
  *
- * @param member the partition's owner if the record is unprocessed, or null
- * @param dueMillis the epoch time of the next retry, or 0
- * @param copy the retry or dead-letter copy that determines the state, or null
+ * @param member the consumer that holds the record or its partition, or null
+ * @param attempts the number of deliveries, or null if unknown
+ * @param dueAt when a delay or a lease ends, or null
  * @param detail a one-line explanation
  */
 record DeliveryStatus(
-    String group, State state, String member, long dueMillis, RecordCopy copy, String detail) {
+    String group, State state, String member, Integer attempts, Instant dueAt, String detail) {
 
   enum State {
-    WAITING("waiting"),
-    IN_FLIGHT("in flight"),
+    WAITING,
+    DELAYED,
+    IN_FLIGHT,
     /** The partition has an owner, but the leader does not know what it has fetched. */
-    WAITING_OR_IN_FLIGHT("waiting or in flight"),
-    COMMITTED("committed"),
-    RETRY_DUE("retry due"),
-    DEAD_LETTER("dead letter"),
-    REMOVED("removed");
+    WAITING_OR_IN_FLIGHT,
+    COMMITTED,
+    DEAD_LETTER,
+    REMOVED;
 
-    private final String description;
-
-    State(String description) {
-      this.description = description;
-    }
-
-    String description() {
-      return description;
+    @Override
+    public String toString() {
+      return name().toLowerCase(Locale.ROOT).replace('_', ' ');
     }
   }
 
-  /**
-   * The record to locate.
-   *
-   * @param key null if the record has no key or was deleted
-   * @param ownDueMillis the due time if the record is itself in a retry topic, or 0
-   */
-  record Query(RecordLocation location, byte[] key, long ownDueMillis) {}
-
-  /**
-   * Determines the state.
-   *
-   * @param offsets the group's offsets in the record's partition
-   * @param holder the partition's owner, or null if unknown
-   * @param copies the group's copies of the record
-   * @param searched whether the search for copies was complete
-   */
-  static DeliveryStatus of(
-      Query query,
-      OffsetFetchResult offsets,
-      GroupMemberInfo holder,
-      List<RecordCopy> copies,
-      boolean searched) {
-    return isProcessed(offsets, query.location().offset())
-        ? processed(query, offsets, copies, searched)
-        : notProcessed(query, offsets, holder);
-  }
-
-  /** Returns the state for a partition that is assigned but not yet claimed. */
-  static DeliveryStatus unclaimed(String group, String member) {
-    return new DeliveryStatus(
-        group, State.WAITING, member, 0, null, "assigned to this member but not claimed yet");
-  }
-
-  static boolean isProcessed(OffsetFetchResult offsets, long offset) {
-    return offsets.getCommitted()
-        && (offset < offsets.getOffset() || rangeOf(offsets, offset) != null);
-  }
-
-  private static OffsetRange rangeOf(OffsetFetchResult offsets, long offset) {
-    return offsets.getProcessedList().stream()
-        .filter(range -> range.getFirst() <= offset && offset < range.getEnd())
-        .findFirst()
-        .orElse(null);
-  }
-
-  private static DeliveryStatus processed(
-      Query query, OffsetFetchResult offsets, List<RecordCopy> copies, boolean searched) {
-    // A pending retry takes precedence, because it will be processed in any case.
-    Optional<RecordCopy> open =
-        copies.stream()
-            .filter(RecordCopy::isPending)
-            .max(Comparator.comparing((RecordCopy c) -> !c.isDeadLetter()).thenComparing(newest()));
-    if (open.isPresent()) {
-      RecordCopy copy = open.get();
-      return new DeliveryStatus(
-          offsets.getGroup(),
-          copy.isDeadLetter() ? State.DEAD_LETTER : State.RETRY_DUE,
-          null,
-          copy.isDeadLetter() ? 0 : copy.headers().dueMillis(),
-          copy,
-          failures(copy) + others(copies, copy));
+  /** Derives the state from a consumer group's offsets. */
+  static DeliveryStatus of(OffsetFetchResult offsets, long offset) {
+    if (offsets.getCommitted() && Conversions.committed(offsets).isProcessed(offset)) {
+      String detail =
+          offset < offsets.getLogStartOffset()
+              ? "processed, or skipped after retention deleted it"
+              : "processed; the committed offset is " + offsets.getOffset();
+      return of(offsets, State.COMMITTED, null, detail);
     }
-    String detail = committedDetail(query, offsets);
-    Optional<RecordCopy> last = copies.stream().max(newest());
-    if (last.isPresent()) {
-      detail +=
-          last.get().isDeadLetter()
-              ? "; its dead letter " + last.get().location() + " was redriven or purged"
-              : "; its copy " + last.get().location() + " is also processed";
-    } else if (!searched) {
-      detail += "; a retry or dead-letter copy is not ruled out";
-    }
-    return new DeliveryStatus(
-        offsets.getGroup(), State.COMMITTED, null, 0, last.orElse(null), detail);
-  }
-
-  private static Comparator<RecordCopy> newest() {
-    return Comparator.comparingLong((RecordCopy c) -> c.headers().lastFailureMillis())
-        .thenComparing(RecordCopy::isDeadLetter)
-        .thenComparingInt(RecordCopy::stage)
-        .thenComparingLong(c -> c.location().offset());
-  }
-
-  private static String failures(RecordCopy copy) {
-    String reason = copy.headers().reason();
-    return "failed after "
-        + Formats.count(copy.headers().attempts(), "attempt")
-        + (reason == null ? "" : ": " + reason.lines().findFirst().orElse(""));
-  }
-
-  private static String others(List<RecordCopy> copies, RecordCopy shown) {
-    List<String> open =
-        copies.stream()
-            .filter(copy -> copy.isPending() && copy != shown)
-            .map(copy -> copy.location().toString())
-            .toList();
-    return open.isEmpty() ? "" : "; other pending copies: " + String.join(", ", open);
-  }
-
-  private static String committedDetail(Query query, OffsetFetchResult offsets) {
-    long offset = query.location().offset();
     if (offset < offsets.getLogStartOffset()) {
-      return "below the committed offset "
-          + offsets.getOffset()
-          + " and the log start offset "
-          + offsets.getLogStartOffset()
-          + "; the record was either processed or lost to retention";
+      String lost = Formats.count(offsets.getRecordsLost(), "record");
+      return of(offsets, State.REMOVED, null, "deleted unprocessed; the group lost " + lost);
     }
-    OffsetRange range = offset < offsets.getOffset() ? null : rangeOf(offsets, offset);
-    return range == null
-        ? "below the committed offset " + offsets.getOffset()
-        : "in the processed range "
-            + range.getFirst()
-            + " to "
-            + (range.getEnd() - 1)
-            + " above the committed offset "
-            + offsets.getOffset();
-  }
-
-  private static DeliveryStatus notProcessed(
-      Query query, OffsetFetchResult offsets, GroupMemberInfo holder) {
-    long offset = query.location().offset();
-    String group = offsets.getGroup();
-    if (offset < offsets.getLogStartOffset()) {
-      return new DeliveryStatus(
-          group,
-          State.REMOVED,
-          null,
-          0,
-          null,
-          "below the log start offset "
-              + offsets.getLogStartOffset()
-              + " and never processed; the group lost "
-              + Formats.count(offsets.getRecordsLost(), "record")
-              + " in this partition");
-    }
-    State state = stateOf(offsets, offset);
-    List<String> detail = new ArrayList<>();
-    detail.add(
-        switch (state) {
-          case IN_FLIGHT ->
-              "sent under claim " + offsets.getFenceEpoch() + " and not committed yet";
-          case WAITING_OR_IN_FLIGHT ->
-              "the partition is owned under claim "
-                  + offsets.getFenceEpoch()
-                  + ", but its owner has not fetched from the current leader";
-          default ->
-              offsets.getHolder().isEmpty()
-                  ? "no member owns the partition"
-                  : "records were sent up to offset "
-                      + (offsets.getSentEnd() - 1)
-                      + " under claim "
-                      + offsets.getFenceEpoch();
-        });
-    if (holder != null && holder.getHeartbeatAgeMillis() >= 0) {
-      detail.add("last heartbeat " + Formats.millis(holder.getHeartbeatAgeMillis()) + " ago");
-    }
-    addNotes(query, offsets, holder, detail);
-    boolean retry = query.ownDueMillis() > 0;
-    return new DeliveryStatus(
-        group,
-        retry && state == State.WAITING ? State.RETRY_DUE : state,
-        offsets.getHolder().isEmpty() ? null : offsets.getHolder(),
-        query.ownDueMillis(),
-        null,
-        String.join("; ", detail));
-  }
-
-  private static State stateOf(OffsetFetchResult offsets, long offset) {
-    if (offsets.getHolder().isEmpty()) {
-      return State.WAITING;
+    String owner = offsets.getHolder();
+    if (owner.isEmpty()) {
+      return of(offsets, State.WAITING, null, "no member owns the partition");
     }
     if (offsets.getSentEnd() < 0) {
-      return State.WAITING_OR_IN_FLIGHT;
+      return of(offsets, State.WAITING_OR_IN_FLIGHT, owner, "no fetch from the current leader yet");
     }
-    return offset < offsets.getSentEnd() ? State.IN_FLIGHT : State.WAITING;
+    return offset < offsets.getSentEnd()
+        ? of(offsets, State.IN_FLIGHT, owner, "sent and not committed yet")
+        : of(offsets, State.WAITING, owner, "the next offset to send is " + offsets.getSentEnd());
   }
 
-  private static void addNotes(
-      Query query, OffsetFetchResult offsets, GroupMemberInfo holder, List<String> detail) {
-    if (holder == null) {
-      return;
-    }
-    for (MemberNote note : holder.getNotesList()) {
+  private static DeliveryStatus of(
+      OffsetFetchResult offsets, State state, String member, String detail) {
+    return new DeliveryStatus(offsets.getGroup(), state, member, null, null, detail);
+  }
+
+  /** Adds the owner's notes that concern the record or its key, which may be null. */
+  DeliveryStatus withNotes(
+      List<MemberNote> notes, OffsetFetchResult offsets, long offset, byte[] key) {
+    DeliveryStatus status = this;
+    for (MemberNote note : notes) {
       boolean here =
           note.getTopicId().equals(offsets.getTopicId())
               && note.getPartition() == offsets.getPartition();
-      boolean general = note.getTopicId().isEmpty() || here && note.getOffset() < 0;
-      boolean itself = note.getOffset() == query.location().offset();
-      boolean blockedByKey =
-          note.getOffset() < query.location().offset()
-              && !note.getKey().isEmpty()
-              && Arrays.equals(note.getKey().toByteArray(), query.key());
-      if (general || here && (itself || blockedByKey)) {
-        detail.add(
-            (general || itself
-                    ? ""
-                    : "blocked by offset " + note.getOffset() + " with the same key: ")
-                + note.getText()
-                + ", for "
-                + Formats.millis(note.getSinceMillis()));
+      boolean sameKey = !note.getKey().isEmpty() && Arrays.equals(note.getKey().toByteArray(), key);
+      String text = note.getText() + ", for " + Formats.millis(note.getSinceMillis());
+      if (note.getTopicId().isEmpty()
+          || (here && (note.getOffset() < 0 || note.getOffset() == offset))) {
+        status = status.withDetail(text);
+      } else if (here && sameKey && note.getOffset() < offset) {
+        status =
+            status.withDetail(
+                "blocked by offset " + note.getOffset() + " with the same key: " + text);
       }
     }
+    return status;
+  }
+
+  /** Refines the state of a committed record with its dead letter, which may be null. */
+  DeliveryStatus withCopy(DeadLetterSearch.Copy copy, boolean searchComplete) {
+    if (copy == null) {
+      return searchComplete ? this : withDetail("a dead letter is not ruled out");
+    }
+    if (!copy.isOpen()) {
+      return withDetail("its dead letter was redriven or purged");
+    }
+    String reason = Objects.toString(copy.headers().reason(), "").lines().findFirst().orElse("");
+    return new DeliveryStatus(
+        group, State.DEAD_LETTER, null, copy.headers().attempts(), null, reason);
+  }
+
+  private DeliveryStatus withDetail(String more) {
+    return new DeliveryStatus(group, state, member, attempts, dueAt, detail + "; " + more);
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.tools.where;
 
+import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.UsageException;
 import java.util.regex.Matcher;
@@ -18,6 +19,11 @@ record RecordLocation(String topic, int partition, long offset) {
     }
     return new RecordLocation(
         matcher.group(1), Integer.parseInt(matcher.group(2)), Long.parseLong(matcher.group(3)));
+  }
+
+  static RecordLocation originOf(FailureHeaders headers) {
+    return new RecordLocation(
+        headers.originTopic(), headers.originPartition(), headers.originOffset());
   }
 
   TopicPartition topicPartition() {

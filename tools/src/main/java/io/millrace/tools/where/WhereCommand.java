@@ -4,19 +4,15 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.inspect.RecordScanner;
-import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.protocol.message.AssignedPartition;
-import io.millrace.protocol.message.GroupDescribeResponse;
-import io.millrace.protocol.message.GroupMemberInfo;
+import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
@@ -25,6 +21,7 @@ import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.records.Offsets;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.time.Instant;
@@ -32,8 +29,9 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
+import java.util.Objects;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -43,8 +41,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "where",
     description = {
-      "Show a record's delivery state in each consumer group.",
-      "The states are waiting, in flight, committed, retry due, dead letter and removed."
+      "Show a record's delivery state in each group.",
+      "The states are waiting, delayed, in flight, committed, dead letter and removed."
     })
 public final class WhereCommand implements Callable<Integer> {
 
@@ -60,14 +58,14 @@ public final class WhereCommand implements Callable<Integer> {
       description = "The record, such as orders/0/4711.")
   private String record;
 
-  @Option(names = "--group", paramLabel = "G", description = "Show only this consumer group.")
+  @Option(names = "--group", paramLabel = "G", description = "Show only this group.")
   private String onlyGroup;
 
   @Option(
       names = "--search-records",
       paramLabel = "N",
       defaultValue = "200000",
-      description = "Maximum number of retry and dead-letter records to search. Default: 200000")
+      description = "Maximum number of dead letters to search. Default: 200000")
   private long searchRecords;
 
   @Option(
@@ -76,9 +74,6 @@ public final class WhereCommand implements Callable<Integer> {
       defaultValue = "10s",
       description = "Maximum search time. Default: 10s")
   private Duration searchTime;
-
-  /** Caches the coordinator's descriptions by group name. */
-  private final Map<String, GroupDescribeResponse> described = new TreeMap<>();
 
   private final List<String> errors = new ArrayList<>();
 
@@ -107,42 +102,34 @@ public final class WhereCommand implements Callable<Integer> {
     TopicDescription topic = Topics.existing(admin, location.topic(), timeout);
     Topics.requirePartition(location.topic(), location.partition(), topic.partitions().size());
     TopicPartition tp = location.topicPartition();
-    long start = offset(admin, tp, OffsetSpec.earliest());
-    long end = offset(admin, tp, OffsetSpec.latest());
+    long start = Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp);
+    long end = Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp);
     if (location.offset() >= end) {
       throw new CommandException(
           location + " is not written yet: the high watermark of " + tp + " is " + end);
     }
     // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
-    List<OffsetFetchResult> groups =
-        Calls.await(ClusterOperations.of(admin).groupsAt(tp), timeout).stream()
-            .filter(each -> onlyGroup == null || each.getGroup().equals(onlyGroup))
-            .toList();
-    CopySearch.Result found = search(client, location, read, groups);
-    FailureHeaders own = read == null ? null : FailureHeaders.of(read);
-    var query =
-        new DeliveryStatus.Query(
-            location, read == null ? null : read.key(), own == null ? 0 : own.dueMillis());
-    List<DeliveryStatus> statuses = new ArrayList<>();
-    for (OffsetFetchResult offsets : groups) {
-      boolean processed = DeliveryStatus.isProcessed(offsets, location.offset());
-      statuses.add(
-          DeliveryStatus.of(
-              query,
-              offsets,
-              processed ? null : holder(admin, offsets),
-              found.of(offsets.getGroup()),
-              found.isComplete()));
+    List<DeliveryStatus> statuses =
+        inConsumerGroups(admin, location, read == null ? null : read.key());
+    var search = new DeadLetterSearch(client, timeout, searchRecords, searchTime);
+    Rows rows = rows(statuses, search, location, read == null ? -1 : read.timestampMillis());
+    FailureHeaders failure = read == null ? null : FailureHeaders.of(read);
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("record", location.toString());
+    fields.put("inLog", read != null);
+    fields.put("logStartOffset", start);
+    fields.put("highWatermark", end);
+    fields.put("key", read == null ? null : text(read.key()));
+    fields.put("timestamp", read == null ? null : time(read.timestampMillis()));
+    fields.put("origin", failure == null ? null : RecordLocation.originOf(failure).toString());
+    fields.put("copiesSearchComplete", search.isComplete());
+    fields.put("groups", rows);
+    context.output().fields(fields);
+    if (statuses.isEmpty()) {
+      String subject = onlyGroup == null ? "no group has" : "group " + onlyGroup + " has not";
+      context.output().message(subject + " read this partition");
     }
-    statuses.addAll(unclaimed(admin, tp, groups));
-    print(location, read, own, start, end, statuses, found);
-  }
-
-  private long offset(Admin admin, TopicPartition tp, OffsetSpec spec) throws InterruptedException {
-    return Calls.await(admin.listOffsets(List.of(tp), spec), connect.requestTimeout())
-        .get(tp)
-        .offset();
   }
 
   /** Reads the record, or returns null if retention has just deleted it. */
@@ -153,153 +140,64 @@ public final class WhereCommand implements Callable<Integer> {
     }
   }
 
-  private CopySearch.Result search(
-      MillraceClient client,
-      RecordLocation location,
-      ConsumerRecord<byte[], byte[]> read,
-      List<OffsetFetchResult> groups)
+  private boolean isSelected(String group) {
+    return onlyGroup == null || onlyGroup.equals(group);
+  }
+
+  private List<DeliveryStatus> inConsumerGroups(Admin admin, RecordLocation location, byte[] key)
       throws InterruptedException {
-    List<String> done =
-        groups.stream()
-            .filter(offsets -> DeliveryStatus.isProcessed(offsets, location.offset()))
-            .map(OffsetFetchResult::getGroup)
-            .toList();
-    var target =
-        new CopySearch.Target(
-            location, read == null ? null : read.key(), read == null ? -1 : read.timestampMillis());
-    return new CopySearch(
-            client,
-            connect.requestTimeout(),
-            target,
-            new CopySearch.Bounds(searchRecords, searchTime))
-        .run(done);
-  }
-
-  /** Returns a group's membership, or null if it is unknown or unavailable. */
-  private GroupDescribeResponse membership(Admin admin, String group) throws InterruptedException {
-    if (!described.containsKey(group)) {
-      GroupDescribeResponse description = null;
-      try {
-        description =
-            Calls.await(ClusterOperations.of(admin).describeGroup(group), connect.requestTimeout())
-                .membership();
-      } catch (MillraceException e) {
-        if (e.code() != ErrorCode.UNKNOWN_GROUP) {
-          // The partition leader's data is still worth showing.
-          errors.add("cannot describe group " + group + ": " + e.getMessage());
-        }
-      }
-      described.put(group, description);
-    }
-    return described.get(group);
-  }
-
-  private GroupMemberInfo holder(Admin admin, OffsetFetchResult offsets)
-      throws InterruptedException {
-    return offsets.getHolder().isEmpty()
-        ? null
-        : memberOf(membership(admin, offsets.getGroup()), offsets.getHolder());
-  }
-
-  /** Returns the member, or null if it is unknown. */
-  private static GroupMemberInfo memberOf(GroupDescribeResponse description, String name) {
-    return description == null
-        ? null
-        : description.getMembersList().stream()
-            .filter(member -> member.getMember().equals(name))
-            .findFirst()
-            .orElse(null);
-  }
-
-  /** Returns the groups that are assigned the partition but have not claimed it. */
-  private List<DeliveryStatus> unclaimed(
-      Admin admin, TopicPartition tp, List<OffsetFetchResult> known) throws InterruptedException {
-    GroupAdmin.Listing listing = Calls.await(admin.groups().list(), connect.requestTimeout());
-    errors.addAll(listing.brokerErrors());
+    var groups = ClusterOperations.of(admin).groupsAt(location.topicPartition());
     List<DeliveryStatus> statuses = new ArrayList<>();
-    for (GroupAdmin.Group group : listing.groups()) {
-      boolean wanted = onlyGroup == null || group.name().equals(onlyGroup);
-      boolean there = known.stream().anyMatch(offsets -> offsets.getGroup().equals(group.name()));
-      GroupDescribeResponse description =
-          wanted && !there && group.members() > 0 ? membership(admin, group.name()) : null;
-      if (description != null) {
-        for (GroupMemberInfo member : description.getMembersList()) {
-          if (isAssigned(member, tp)) {
-            statuses.add(DeliveryStatus.unclaimed(group.name(), member.getMember()));
-          }
-        }
+    for (OffsetFetchResult offsets : Calls.await(groups, connect.requestTimeout())) {
+      if (isSelected(offsets.getGroup())) {
+        DeliveryStatus status = DeliveryStatus.of(offsets, location.offset());
+        List<MemberNote> notes = status.member() == null ? List.of() : notesOfOwner(admin, status);
+        statuses.add(status.withNotes(notes, offsets, location.offset(), key));
       }
     }
     return statuses;
   }
 
-  private static boolean isAssigned(GroupMemberInfo member, TopicPartition tp) {
-    for (AssignedPartition each : member.getAssignedList()) {
-      if (each.getTopic().equals(tp.topic()) && each.getPartition() == tp.partition()) {
-        return true;
-      }
+  private List<MemberNote> notesOfOwner(Admin admin, DeliveryStatus status)
+      throws InterruptedException {
+    try {
+      var group = ClusterOperations.of(admin).describeGroup(status.group());
+      return Stream.ofNullable(Calls.await(group, connect.requestTimeout()).membership())
+          .flatMap(membership -> membership.getMembersList().stream())
+          .filter(member -> member.getMember().equals(status.member()))
+          .flatMap(member -> member.getNotesList().stream())
+          .toList();
+    } catch (MillraceException e) {
+      // The partition leader's data is still worth showing.
+      errors.add("cannot describe group " + status.group() + ": " + e.getMessage());
+      return List.of();
     }
-    return false;
   }
 
-  private void print(
-      RecordLocation location,
-      ConsumerRecord<byte[], byte[]> read,
-      FailureHeaders own,
-      long start,
-      long end,
+  private static Rows rows(
       List<DeliveryStatus> statuses,
-      CopySearch.Result found) {
-    Map<String, Object> fields = new LinkedHashMap<>();
-    fields.put("record", location.toString());
-    fields.put("inLog", read != null);
-    fields.put("logStartOffset", start);
-    fields.put("highWatermark", end);
-    fields.put("key", read == null ? null : text(read.key()));
-    fields.put("timestamp", read == null ? null : time(read.timestampMillis()));
-    fields.put(
-        "origin",
-        own == null
-            ? null
-            : new RecordLocation(own.originTopic(), own.originPartition(), own.originOffset())
-                .toString());
-    fields.put("copiesSearch", found.description());
-    fields.put("copiesSearchComplete", found.isComplete());
-    var rows =
-        new Rows(
-            List.of(
-                "group",
-                "state",
-                "member",
-                "client",
-                "host",
-                "dueAt",
-                "copy",
-                "attempts",
-                "detail"));
-    for (DeliveryStatus each : statuses) {
-      GroupMemberInfo member = memberOf(described.get(each.group()), each.member());
+      DeadLetterSearch search,
+      RecordLocation location,
+      long timestamp)
+      throws InterruptedException {
+    OffsetSpec from = timestamp < 0 ? OffsetSpec.earliest() : OffsetSpec.atTime(timestamp);
+    var rows = Rows.of("group", "state", "member", "dueAt", "copy", "attempts", "detail");
+    for (DeliveryStatus status : statuses) {
+      DeadLetterSearch.Copy copy = null;
+      if (status.state() == DeliveryStatus.State.COMMITTED) {
+        copy = search.find(status.group(), location, from);
+        status = status.withCopy(copy, search.isComplete());
+      }
       rows.add(
-          each.group(),
-          each.state().description(),
-          each.member(),
-          member == null ? null : member.getClientId(),
-          member == null ? null : member.getHost(),
-          each.dueMillis() == 0 ? null : time(each.dueMillis()),
-          each.copy() == null ? null : each.copy().location().toString(),
-          each.copy() == null ? null : each.copy().headers().attempts(),
-          each.detail());
+          status.group(),
+          status.state().toString(),
+          status.member(),
+          Objects.toString(status.dueAt(), null),
+          copy == null ? null : copy.location().toString(),
+          status.attempts(),
+          status.detail());
     }
-    fields.put("groups", rows);
-    context.output().fields(fields);
-    if (statuses.isEmpty()) {
-      context
-          .output()
-          .message(
-              onlyGroup == null
-                  ? "no group has read this partition"
-                  : "group " + onlyGroup + " has not read this partition");
-    }
+    return rows;
   }
 
   private static String time(long millis) {

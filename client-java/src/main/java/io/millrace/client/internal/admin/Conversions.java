@@ -150,7 +150,7 @@ public final class Conversions {
         info.getId(), info.getHost(), info.getPort(), info.getIncarnation(), info.getReachable());
   }
 
-  static CommittedOffset committed(OffsetFetchResult result) {
+  public static CommittedOffset committed(OffsetFetchResult result) {
     List<ProcessedRange> ranges =
         result.getProcessedList().stream()
             .map(range -> new ProcessedRange(range.getFirst(), range.getEnd()))

@@ -6,12 +6,11 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
-import io.millrace.client.consumer.Ordering;
-import io.millrace.client.consumer.PausedKey;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.Dispatcher;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.MemberNotes;
+import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.serialization.Serde;
@@ -24,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
+import java.util.stream.Stream;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
 public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
@@ -31,7 +31,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   final ConsumerConfig config;
   final GroupSession session;
   final SessionLock lock;
-  final TaskScheduler scheduler;
+  final FinalActions finalActions;
 
   private final ClientContext context;
   private final FailurePublisher publisher;
@@ -51,7 +51,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     this.publisher = publisher;
     this.session = new GroupSession(context, config);
     this.lock = session.lock();
-    this.scheduler = new TaskScheduler(session, publisher, this::signalWork);
+    this.finalActions = new FinalActions(session, publisher);
   }
 
   /** Joins the group. {@code onStopped} runs once the member has been closed or has failed. */
@@ -61,20 +61,14 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     session.start(this);
   }
 
-  /** Wakes a thread that is waiting for a task. Called under the lock. */
-  abstract void signalWork();
-
-  /** Applies a manual acknowledgement. Called under the lock. */
-  abstract boolean acknowledge(ConsumerRecord<?, ?> record);
-
   /** Frees the resources of a stopped member. Idempotent, and called without the lock. */
   void releaseResources() {
     publisher.close();
   }
 
   /** Runs the application's serdes. Called without the lock. */
-  final ConsumerRecord<K, V> deserialize(Task task) {
-    return task.pending.deserialize(keySerde, valueSerde);
+  final ConsumerRecord<K, V> deserialize(PendingRecord record) {
+    return record.deserialize(keySerde, valueSerde);
   }
 
   @Override
@@ -83,7 +77,19 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     if (config.ackMode() != AckMode.MANUAL) {
       throw new IllegalStateException("ack requires AckMode.MANUAL, not " + config.ackMode());
     }
-    return lock.get(() -> acknowledge(record));
+    return lock.get(
+        () -> {
+          PendingRecord pending = session.findPending(record);
+          if (pending != null) {
+            acknowledge(pending);
+          }
+          return pending != null;
+        });
+  }
+
+  /** Called under the lock. */
+  void acknowledge(PendingRecord record) {
+    session.acknowledge(record);
   }
 
   @Override
@@ -133,52 +139,28 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   }
 
   @Override
-  public void pauseKey(String topic, byte[] key) {
-    Checks.notNull("key", key);
-    if (config.ordering() != Ordering.KEY) {
-      throw new IllegalStateException("pauseKey requires Ordering.KEY, not " + config.ordering());
-    }
-    lock.run(
-        () -> {
-          session.checkOpen();
-          scheduler.pausedKeys.pause(topic, key);
-        });
-  }
-
-  @Override
-  public final boolean resumeKey(String topic, byte[] key) {
-    return lock.get(
-        () -> {
-          session.checkOpen();
-          signalWork();
-          return scheduler.pausedKeys.resume(topic, key);
-        });
-  }
-
-  @Override
-  public final List<PausedKey> pausedKeys() {
-    return lock.get(scheduler.pausedKeys::list);
-  }
-
-  @Override
   public final String health() {
     return String.join("\n", lock.get(this::healthLines));
   }
 
   List<String> healthLines() {
     List<String> lines = session.health();
-    scheduler.addHealth(lines);
+    stalls().forEach(stall -> lines.add(stall.reason()));
     return lines;
   }
 
   @Override
   public void addNotes(MemberNotes notes) {
-    scheduler.addNotes(notes);
+    stalls().forEach(stall -> notes.add(stall.sinceNanos(), stall.reason()));
+  }
+
+  /** Returns the conditions that currently delay records. Called under the lock. */
+  Stream<Stall> stalls() {
+    return finalActions.stall().stream();
   }
 
   @Override
   public final ConsumerStats stats() {
-    return lock.get(
-        () -> session.counters().snapshot(session.fetcher(), scheduler.circuit.openCount()));
+    return lock.get(() -> session.counters().snapshot(session.fetcher()));
   }
 }

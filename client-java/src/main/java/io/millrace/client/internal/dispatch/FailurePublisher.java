@@ -22,8 +22,8 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Writes copies of failed records to retry and dead-letter topics. A missing topic is created with
- * the partitions, replicas and fsync policy of the original topic. Copies are partitioned by key.
+ * Writes copies of failed records to dead-letter topics. A missing topic is created with the
+ * partitions, replicas and fsync policy of the original topic. Copies are partitioned by key.
  *
  * <p>Thread-safe. The producer is created on first use.
  */
@@ -51,7 +51,7 @@ public final class FailurePublisher {
   /** Sends a copy, then passes the error to the callback, or null if the copy was acknowledged. */
   void send(
       String topic, PendingRecord source, FailureHeaders headers, Consumer<Throwable> callback) {
-    String originTopic = source.partition().originTopic();
+    String originTopic = source.record().topic();
     // Starting from a completed future turns an invalid topic name into an ordinary failure.
     CompletableFuture.completedFuture(topic)
         .thenCompose(name -> topics.computeIfAbsent(name, key -> ensureExists(name, originTopic)))
@@ -59,7 +59,7 @@ public final class FailurePublisher {
         .exceptionallyCompose(
             error ->
                 hasCode(error, ErrorCode.RECORD_TOO_LARGE)
-                    ? send(topic, source.record(), headers.withDetails(null, null))
+                    ? send(topic, source.record(), headers.withoutDetails())
                     : CompletableFuture.failedFuture(error))
         .whenComplete(
             (metadata, error) -> {

@@ -2,7 +2,6 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.internal.ClientContext;
@@ -23,6 +22,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -48,6 +48,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private static final long THREAD_EXIT_MILLIS = 5_000;
 
   private final RecordHandler<K, V> handler;
+  private final TaskScheduler scheduler;
   private final List<Thread> threads = new ArrayList<>();
   private final Map<Task, Thread> running = new LinkedHashMap<>();
   private final Condition workAvailable = lock.newCondition();
@@ -66,6 +67,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
       RecordHandler<K, V> handler) {
     super(context, config, keySerde, valueSerde, publisher);
     this.handler = handler;
+    this.scheduler = new TaskScheduler(session, finalActions, workAvailable::signal);
     threads.add(newThread("intake", this::runIntake));
     for (int i = 1; i <= config.workers(); i++) {
       threads.add(newThread("worker-" + i, this::runWorker));
@@ -113,7 +115,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   @Override
   public void enqueue(List<PendingRecord> records) {
-    records.forEach(record -> scheduler.add(new Task(record, config.ordering())));
+    records.forEach(scheduler::add);
     for (int i = 0; i < Math.min(records.size(), idleWorkers); i++) {
       workAvailable.signal();
     }
@@ -122,11 +124,6 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   @Override
   public List<PendingRecord> withdraw(AssignedPartition partition) {
     return scheduler.withdraw(partition);
-  }
-
-  @Override
-  void signalWork() {
-    workAvailable.signal();
   }
 
   private void runWorker() {
@@ -158,8 +155,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     Task task = session.isStopped() ? null : scheduler.next();
     if (task != null) {
       running.put(task, Thread.currentThread());
-      scheduler.readyQueues.workerStarted(task.partition());
-      if (scheduler.queues.hasReady() || scheduler.queues.nextDueNanos() != Ticks.NEVER) {
+      if (scheduler.hasQueuedTasks()) {
         workAvailable.signal(); // This worker may have been the only one timing the next retry.
       }
     }
@@ -178,7 +174,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   private Failure callHandler(Task task) {
     try {
-      handler.handle(deserialize(task));
+      handler.handle(deserialize(task.pending));
       return null;
     } catch (Exception e) {
       return scheduler.classify(e);
@@ -187,7 +183,6 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   private void finish(Task task, Failure failure) {
     running.remove(task);
-    scheduler.readyQueues.workerFinished(task.partition(), Ticks.now() - task.startedNanos);
     if (failure != null) {
       scheduler.failed(task, failure);
       return;
@@ -196,15 +191,6 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     if (config.ackMode() != AckMode.MANUAL) {
       session.acknowledge(task.pending);
     }
-  }
-
-  @Override
-  boolean acknowledge(ConsumerRecord<?, ?> record) {
-    PendingRecord pending = session.findPending(record);
-    if (pending != null) {
-      session.acknowledge(pending);
-    }
-    return pending != null;
   }
 
   @Override
@@ -246,6 +232,11 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private static String describe(Task task) {
     long millis = TimeUnit.NANOSECONDS.toMillis(Ticks.now() - task.startedNanos);
     return "handling " + task + " for " + millis + " ms";
+  }
+
+  @Override
+  Stream<Stall> stalls() {
+    return Stream.concat(super.stalls(), scheduler.stall().stream());
   }
 
   @Override

@@ -13,23 +13,13 @@ import java.util.Arrays;
  */
 record OrderingKey(String scope, byte[] key) {
 
-  /**
-   * Returns a record's ordering key.
-   *
-   * @param topic the original topic, so that records from retry topics share their key's queue
-   */
-  static OrderingKey of(Ordering ordering, String topic, ConsumerRecord<byte[], byte[]> record) {
-    if (ordering == Ordering.PARTITION) {
-      return new OrderingKey(record.topic() + '/' + record.partition(), null);
+  static OrderingKey of(Ordering ordering, ConsumerRecord<byte[], byte[]> record) {
+    if (ordering == Ordering.KEY && record.key() != null) {
+      return new OrderingKey(record.topic(), record.key());
     }
-    return ordering == Ordering.KEY && record.key() != null
-        ? new OrderingKey(topic, record.key())
-        : unordered(record);
-  }
-
-  /** Returns a key that no other record has. */
-  static OrderingKey unordered(ConsumerRecord<byte[], byte[]> record) {
-    return new OrderingKey(record.topic() + '/' + record.partition() + '/' + record.offset(), null);
+    String partition = record.topic() + '/' + record.partition();
+    return new OrderingKey(
+        ordering == Ordering.PARTITION ? partition : partition + '/' + record.offset(), null);
   }
 
   @Override

@@ -2,23 +2,15 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
 /**
- * Chooses the next step of the {@link FailurePolicy} for a failed record and keeps the retry
- * budget. Not thread-safe, except for {@link #classify}.
+ * Decides whether and when the {@link FailurePolicy} retries a record, and keeps the retry budget.
+ * Not thread-safe, except for {@link #classify}.
  */
 final class RetryPlanner {
-
-  sealed interface Step {}
-
-  record Retry(long delayNanos) implements Step {}
-
-  /** Move the record to a retry topic. Stages start at 1. */
-  record ToRetryTopic(int stage, long delayMillis) implements Step {}
-
-  record GiveUp(FailurePolicy.Action action) implements Step {}
 
   private static final int MAX_DOUBLINGS = 40;
   private static final double JITTER = 0.2;
@@ -41,7 +33,6 @@ final class RetryPlanner {
   }
 
   FailureKind classify(Exception failure) {
-
     try {
       FailureKind kind = policy.classifier().apply(failure);
       return kind == null ? FailureKind.UNKNOWN : kind;
@@ -55,43 +46,33 @@ final class RetryPlanner {
   }
 
   /**
+   * Returns the nanoseconds until the next attempt, or nothing if no attempt is left.
+   *
    * @param attempts attempts since the record was fetched, including the one that just failed
-   * @param stage the retry topic that the record came from, or 0
    */
-  Step nextStep(FailureKind kind, int attempts, int stage, long nowNanos) {
-    if (kind == FailureKind.PERMANENT) {
-      return new GiveUp(policy.finalAction());
-    }
-
-    if (kind == FailureKind.POSTPONED) {
-      return new Retry(jittered(policy.maxBackoff().toMillis()));
-    }
+  OptionalLong nextDelay(FailureKind kind, int attempts, long nowNanos) {
     int limit =
-        kind == FailureKind.UNKNOWN ? policy.maxUnknownAttempts() : policy.maxRetryableAttempts();
-    boolean moreTopics = stage < policy.retryTopicDelays().size();
-    if (attempts < limit) {
-      if (budget.tryAcquire(nowNanos)) {
-        return new Retry(delayNanos(attempts));
-      }
-      if (!moreTopics) {
-        // An exhausted budget slows retries down but does not end them.
-        return new Retry(jittered(policy.maxBackoff().toMillis()));
-      }
+        switch (kind) {
+          case PERMANENT -> 0;
+          case UNKNOWN -> policy.maxUnknownAttempts();
+          case RETRYABLE -> policy.maxRetryableAttempts();
+          case POSTPONED -> Integer.MAX_VALUE;
+        };
+    if (attempts >= limit) {
+      return OptionalLong.empty();
     }
-    return moreTopics
-        ? new ToRetryTopic(stage + 1, policy.retryTopicDelays().get(stage).toMillis())
-        : new GiveUp(policy.finalAction());
+    // An exhausted budget slows retries down but does not end them.
+    boolean slow = kind == FailureKind.POSTPONED || !budget.tryAcquire(nowNanos);
+    return OptionalLong.of(slow ? jittered(policy.maxBackoff().toMillis()) : delayNanos(attempts));
   }
 
   private long delayNanos(int attempts) {
-
     double millis =
         policy.initialBackoff().toMillis() * Math.pow(2, Math.min(attempts - 1, MAX_DOUBLINGS));
     return jittered(Math.min(millis, policy.maxBackoff().toMillis()));
   }
 
   private long jittered(double millis) {
-
     double factor = 1 - JITTER + 2 * JITTER * random.getAsDouble();
     return (long) (millis * factor * TimeUnit.MILLISECONDS.toNanos(1));
   }

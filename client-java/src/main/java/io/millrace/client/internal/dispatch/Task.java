@@ -1,7 +1,5 @@
 package io.millrace.client.internal.dispatch;
 
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.Ordering;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
 
@@ -9,9 +7,8 @@ import io.millrace.client.internal.group.PendingRecord;
 final class Task {
 
   final PendingRecord pending;
-  OrderingKey key;
 
-  /** The running queue whose head this task is. Null if polling has bypassed the key queues. */
+  /** The running queue whose head this task is. */
   KeyQueues.KeyQueue<Task> queue;
 
   /** Failed attempts since the record was fetched. */
@@ -19,26 +16,18 @@ final class Task {
 
   long firstFailureMillis;
 
-  /** Whether the application is processing the record. */
-  boolean inFlight;
-
   // The start of the current attempt.
   int circuitPhase;
   long startedNanos;
 
   boolean timeoutLogged;
 
-  Task(PendingRecord pending, Ordering ordering) {
+  Task(PendingRecord pending) {
     this.pending = pending;
-    this.key = OrderingKey.of(ordering, pending.partition().originTopic(), pending.record());
   }
 
   AssignedPartition partition() {
     return pending.partition();
-  }
-
-  ConsumerRecord<byte[], byte[]> record() {
-    return pending.record();
   }
 
   @Override

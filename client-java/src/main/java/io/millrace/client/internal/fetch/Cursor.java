@@ -83,8 +83,7 @@ final class Cursor {
 
   long lastDeliveryTurn;
 
-  /** 0 if not paused, {@link Ticks#NEVER} if paused until resumed. */
-  long pausedUntilNanos;
+  boolean paused;
 
   /** The request that currently includes this partition, or null. */
   InFlightFetch fetch;
@@ -187,24 +186,20 @@ final class Cursor {
   }
 
   /** Returns how much credit the partition could use now. */
-  long demand(long now) {
-    if (!isActive(now)) {
+  long demand() {
+    if (!isActive()) {
       return unacknowledged;
     }
     boolean reachable = lastError.isEmpty() && suspectedLeader == 0;
     return mayHaveBacklog && reachable ? Long.MAX_VALUE : inFlight();
   }
 
-  boolean isActive(long now) {
-    return failure == null && hasPosition() && !isPaused(now);
+  boolean isActive() {
+    return failure == null && hasPosition() && !paused;
   }
 
-  boolean canDeliver(long now) {
-    return isActive(now) && !batches.isEmpty();
-  }
-
-  boolean isPaused(long now) {
-    return pausedUntilNanos > now;
+  boolean canDeliver() {
+    return isActive() && !batches.isEmpty();
   }
 
   boolean hasPosition() {
@@ -250,8 +245,8 @@ final class Cursor {
   }
 
   /** Returns true if the partition is healthy and only waits for new records. */
-  boolean isIdle(long now) {
-    return isActive(now)
+  boolean isIdle() {
+    return isActive()
         && batches.isEmpty()
         && recordsLost == 0
         && lastError.isEmpty()
@@ -274,10 +269,8 @@ final class Cursor {
       return "stopped: " + failure.getMessage();
     } else if (!hasPosition()) {
       return "looking up the position";
-    } else if (pausedUntilNanos == Ticks.NEVER) {
+    } else if (paused) {
       return "paused";
-    } else if (isPaused(now)) {
-      return "paused for another " + TimeUnit.NANOSECONDS.toMillis(pausedUntilNanos - now) + " ms";
     } else if (!batches.isEmpty()) {
       return (fetchOffset - position) + " records buffered";
     } else if (fetch != null) {

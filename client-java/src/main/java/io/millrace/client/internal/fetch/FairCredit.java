@@ -37,10 +37,10 @@ final class FairCredit {
   private long free;
   private long unusedMinimums;
 
-  FairCredit(FetchState state, long now) {
+  FairCredit(FetchState state) {
     int limit = state.prefetch.records();
     Collection<Cursor> cursors = state.cursors.values();
-    long[] demands = cursors.stream().mapToLong(c -> c.demand(now)).filter(d -> d > 0).toArray();
+    long[] demands = cursors.stream().mapToLong(Cursor::demand).filter(d -> d > 0).toArray();
     int cap = state.prefetch.perPartition() == 0 ? limit : state.prefetch.perPartition();
     share = Math.min(cap, maxMinShare(limit, demands));
     free = limit - state.unacknowledged();

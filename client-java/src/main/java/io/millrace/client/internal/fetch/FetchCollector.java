@@ -2,7 +2,6 @@ package io.millrace.client.internal.fetch;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.UnreadableBatchException;
-import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -43,33 +42,27 @@ final class FetchCollector {
 
   /** Returns true if {@link #collect} would make progress. Requires the lock. */
   boolean hasDeliverableRecords() {
-    long now = Ticks.now();
-    FairCredit credit = new FairCredit(state, now);
+    FairCredit credit = new FairCredit(state);
     return state.cursors.values().stream()
-        .anyMatch(cursor -> cursor.canDeliver(now) && credit.availableTo(cursor) > 0);
+        .anyMatch(cursor -> cursor.canDeliver() && credit.availableTo(cursor) > 0);
   }
 
   /** Must be called with the lock held exactly once. Releases it while reading each batch. */
   List<Fetcher.Delivery> collect(int maxRecords) {
-    long now = Ticks.now();
-    FairCredit credit = new FairCredit(state, now);
+    FairCredit credit = new FairCredit(state);
     List<Cursor> ready =
-        state.cursors.values().stream()
-            .filter(c -> c.canDeliver(now))
-            .sorted(DELIVERY_ORDER)
-            .toList();
+        state.cursors.values().stream().filter(Cursor::canDeliver).sorted(DELIVERY_ORDER).toList();
     List<Fetcher.Delivery> out = new ArrayList<>();
-    state.reserved = Math.min(maxRecords, state.prefetch.records() - state.unacknowledged());
+    long free = Math.min(maxRecords, state.prefetch.records() - state.unacknowledged());
     try {
       for (Cursor cursor : ready) {
-        int limit = (int) Math.min(state.reserved, out.size() + credit.availableTo(cursor));
+        int limit = (int) Math.min(free, out.size() + credit.availableTo(cursor));
         state.collecting = cursor;
-        while (out.size() < limit && cursor.canDeliver(now)) {
+        while (out.size() < limit && cursor.canDeliver()) {
           collectFirstBatch(cursor, credit, limit, out);
         }
       }
     } finally {
-      state.reserved = 0;
       state.collecting = null;
     }
     return out;
@@ -80,9 +73,9 @@ final class FetchCollector {
     Cursor.Batch batch = cursor.batches.getFirst();
     int generation = cursor.generation;
     int sizeBefore = out.size();
-    long pauseUntilNanos;
+    boolean pause;
     try {
-      pauseUntilNanos = readUnlocked(cursor.handle, batch, cursor.position, limit, out);
+      pause = readUnlocked(cursor.handle, batch, cursor.position, limit, out);
     } catch (InvalidBatchException e) {
       onUnreadable(cursor, batch, e);
       return;
@@ -98,7 +91,7 @@ final class FetchCollector {
     }
     credit.charge(cursor, out.size() - sizeBefore);
     cursor.lastDeliveryTurn = state.nextTurn();
-    cursor.pausedUntilNanos = Math.max(cursor.pausedUntilNanos, pauseUntilNanos);
+    cursor.paused |= pause;
     if (batch.records.isEmpty()) {
       cursor.position = batch.nextOffset;
       cursor.bufferedBytes -= cursor.batches.removeFirst().bytes.remaining();
@@ -107,8 +100,8 @@ final class FetchCollector {
     }
   }
 
-  /** Returns the time until which the filter has paused the partition, or 0. */
-  private long readUnlocked(
+  /** Returns whether the filter has paused the partition. */
+  private boolean readUnlocked(
       Fetcher.Handle handle,
       Cursor.Batch batch,
       long position,
@@ -123,16 +116,16 @@ final class FetchCollector {
       }
       while (out.size() < limit && !batch.records.isEmpty()) {
         RecordView record = batch.records.getFirst();
-        long verdict =
-            record.offset() < position ? Fetcher.Filter.SKIP : handle.filter().check(record);
-        if (verdict == Fetcher.Filter.DELIVER) {
+        Fetcher.Verdict verdict =
+            record.offset() < position ? Fetcher.Verdict.SKIP : handle.filter().check(record);
+        if (verdict == Fetcher.Verdict.DELIVER) {
           out.add(new Fetcher.Delivery(handle, toConsumerRecord(handle.partition(), record)));
-        } else if (verdict != Fetcher.Filter.SKIP) {
-          return verdict;
+        } else if (verdict == Fetcher.Verdict.PAUSE) {
+          return true;
         }
         batch.records.removeFirst();
       }
-      return 0;
+      return false;
     } finally {
       state.lock.lock();
     }

@@ -46,7 +46,7 @@ final class FetchPlanner {
 
   /** Returns the requests to send now and registers them as in flight. */
   List<InFlightFetch> plan(ClusterView view, long now) {
-    long share = new FairCredit(state, now).share();
+    long share = new FairCredit(state).share();
     long byteShare = byteShare();
     List<InFlightFetch> fetches = new ArrayList<>();
     for (var entry : fetchableByLeader(view, share, byteShare, now).entrySet()) {
@@ -92,7 +92,7 @@ final class FetchPlanner {
       ClusterView view, long share, long byteShare, long now) {
     List<Cursor> fetchable = new ArrayList<>();
     for (Cursor cursor : state.cursors.values()) {
-      if (cursor.fetch != null || !cursor.isActive(now) || cursor.retryAtNanos > now) {
+      if (cursor.fetch != null || !cursor.isActive() || cursor.retryAtNanos > now) {
         continue;
       }
       if (cursor.inFlight() >= share || cursor.bufferedBytes >= byteShare) {

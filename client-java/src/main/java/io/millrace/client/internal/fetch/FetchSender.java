@@ -90,11 +90,11 @@ final class FetchSender {
       view = metadata.view();
       List.copyOf(state.inFlight).forEach(fetch -> checkOverdue(fetch, view, now));
       state.cursors.values().forEach(cursor -> checkPartition(cursor, view, now));
-      state.trimPausedBuffers(now);
+      state.trimPausedBuffers();
       lookups = dueLookups(now);
       fetches = planner.plan(view, now);
       fetches.forEach(fetch -> sendAgainAt(overdueAt(fetch)));
-      // A pause may have ended, or an unreachable partition may have given up its share.
+      // An unreachable partition may have given up its share.
       state.changed.signalAll();
     } finally {
       state.lock.unlock();
@@ -140,9 +140,6 @@ final class FetchSender {
       // The backoff applied to the previous leader.
       cursor.suspectedLeader = 0;
       cursor.retryAtNanos = 0;
-    }
-    if (cursor.isPaused(now)) {
-      sendAgainAt(cursor.pausedUntilNanos);
     }
     if (cursor.retryAtNanos > now) {
       sendAgainAt(cursor.retryAtNanos);
@@ -266,7 +263,7 @@ final class FetchSender {
 
   /** An earlier timer suffices, because {@link #send} sets the next one. */
   private void sendAgainAt(long nanos) {
-    if (nanos != Ticks.NEVER && timers.floor(nanos) == null) {
+    if (timers.floor(nanos) == null) {
       timers.add(nanos);
       context.schedule(() -> onTimer(nanos), nanos - Ticks.now());
     }

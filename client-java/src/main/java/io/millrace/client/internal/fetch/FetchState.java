@@ -36,9 +36,6 @@ final class FetchState {
   /** Unacknowledged records of partitions that have been removed. They still use credit. */
   long orphaned;
 
-  /** Credit reserved for the delivery in progress. */
-  long reserved;
-
   int expectedPartitions;
   long recordsLost;
   boolean woken;
@@ -82,10 +79,10 @@ final class FetchState {
   }
 
   /** Limits paused partitions to half of the buffer, so that they cannot block the others. */
-  void trimPausedBuffers(long now) {
+  void trimPausedBuffers() {
     long maxBytes = prefetch.bytes() / 2;
     List<Cursor> paused =
-        cursors.values().stream().filter(c -> c.bufferedBytes > 0 && c.isPaused(now)).toList();
+        cursors.values().stream().filter(c -> c.bufferedBytes > 0 && c.paused).toList();
     if (paused.stream().mapToLong(c -> c.bufferedBytes).sum() > maxBytes) {
       for (Cursor cursor : paused) {
         if (cursor != collecting) {

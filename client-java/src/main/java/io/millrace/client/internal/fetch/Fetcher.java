@@ -33,16 +33,16 @@ public final class Fetcher {
 
   /** Decides whether a record is delivered. Called by {@link #take} without the fetcher's lock. */
   public interface Filter {
-    long DELIVER = 0;
+    Verdict check(RecordView record);
+  }
 
+  /** The decision of a {@link Filter}. */
+  public enum Verdict {
+    DELIVER,
     /** Drops the record without using credit. */
-    long SKIP = -1;
-
-    /**
-     * Returns {@link #DELIVER}, {@link #SKIP}, or a {@link Ticks} time until which the partition
-     * pauses before this record. {@link Ticks#NEVER} pauses it until {@link Handle#resume}.
-     */
-    long check(RecordView record);
+    SKIP,
+    /** Pauses the partition before this record until {@link Handle#resume}. */
+    PAUSE
   }
 
   /** A record and the handle through which its credit is released. */
@@ -80,7 +80,7 @@ public final class Fetcher {
   Handle add(TopicPartition partition, OffsetSpec start) {
     Cursor cursor = new Cursor(partition);
     cursor.seek(start);
-    return add(cursor, record -> Filter.DELIVER);
+    return add(cursor, record -> Verdict.DELIVER);
   }
 
   private Handle add(Cursor cursor, Filter filter) {
@@ -241,34 +241,16 @@ public final class Fetcher {
           });
     }
 
-    /** Takes one credit for a record whose credit was released early. Fails if none is free. */
-    public boolean tryAcquire() {
-      return state.withLock(
-          () -> {
-            if (state.unacknowledged() + state.reserved >= state.prefetch.records()) {
-              return false;
-            }
-            if (state.cursors.get(cursor.partition) == cursor) {
-              cursor.unacknowledged++;
-            } else {
-              state.orphaned++;
-            }
-            checkCredit();
-            return true;
-          });
-    }
-
     /** Stops fetching and delivery until {@link #resume}. */
     public void pause() {
-      state.update(() -> cursor.pausedUntilNanos = Ticks.NEVER);
+      state.update(() -> cursor.paused = true);
     }
 
-    /** Ends an indefinite pause. A timed pause ends by itself. */
     public void resume() {
       state.update(
           () -> {
-            if (cursor.pausedUntilNanos == Ticks.NEVER) {
-              cursor.pausedUntilNanos = 0;
+            if (cursor.paused) {
+              cursor.paused = false;
               sender.scheduleSend(0);
             }
           });
@@ -331,7 +313,7 @@ public final class Fetcher {
 
     /** Returns true if the partition is healthy and only waits for new records. */
     public boolean isIdle() {
-      return state.withLock(() -> cursor.isIdle(Ticks.now()));
+      return state.withLock(() -> cursor.isIdle());
     }
   }
 }

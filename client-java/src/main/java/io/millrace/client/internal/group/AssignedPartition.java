@@ -16,7 +16,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 
 /**
  * One period of consuming a partition. A seek or a repeated claim closes this instance and creates
@@ -50,7 +49,6 @@ public final class AssignedPartition {
   final boolean atMostOnce;
   final Map<Long, PendingRecord> pending = new HashMap<>();
   final ArrayDeque<AwaitingCommit> awaitingCommit = new ArrayDeque<>();
-  private final SubscribedTopics.Origin origin;
   private final String group;
 
   State state = State.CLAIMING;
@@ -100,7 +98,7 @@ public final class AssignedPartition {
   /** Whether intake has stopped because the commit's limit on processed ranges is reached. */
   boolean gapLimitReached;
 
-  /** Whether records of another group were skipped since the last check. */
+  /** Whether records redriven for another group were skipped since the last check. */
   boolean skippedRecords;
 
   /** Whether the rebalance listener has been told of the assignment. */
@@ -109,22 +107,11 @@ public final class AssignedPartition {
   /** Whether this instance was closed by something other than a final commit or a seek. */
   boolean lost;
 
-  AssignedPartition(Assigned assignment, SubscribedTopics.Origin origin, ConsumerConfig config) {
+  AssignedPartition(Assigned assignment, ConsumerConfig config) {
     this.assignment = assignment;
     this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
-    this.origin = origin;
     this.group = config.group();
     this.atMostOnce = config.ackMode() == AckMode.AT_MOST_ONCE;
-  }
-
-  /** Returns the topic that the records were originally produced to. */
-  public String originTopic() {
-    return origin.topic();
-  }
-
-  /** Returns the number of this retry topic, or 0 for an ordinary topic. */
-  public int retryStage() {
-    return origin.retryStage();
   }
 
   public boolean isActive() {
@@ -150,31 +137,24 @@ public final class AssignedPartition {
   }
 
   /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */
-  long admit(RecordView record) {
+  Fetcher.Verdict admit(RecordView record) {
     if (!isActive() || paused) {
-      return Ticks.NEVER;
+      return Fetcher.Verdict.PAUSE;
     }
     if (record.offset() < progress.position() || progress.isInherited(record.offset())) {
-      return Fetcher.Filter.SKIP;
+      return Fetcher.Verdict.SKIP;
     }
     if (!progress.mayTake()) {
       gapLimitReached = true;
-      return Ticks.NEVER;
-    }
-    if (retryStage() > 0) {
-      if (!FailureHeaders.belongsTo(group, record.headers())) {
-        progress.take(record.offset());
-        progress.done(record.offset());
-        skippedRecords = true;
-        return Fetcher.Filter.SKIP;
-      }
-      long delayMillis = FailureHeaders.dueAt(record.headers()) - System.currentTimeMillis();
-      if (delayMillis > 0) {
-        return Ticks.now() + TimeUnit.MILLISECONDS.toNanos(delayMillis);
-      }
+      return Fetcher.Verdict.PAUSE;
     }
     progress.take(record.offset());
-    return Fetcher.Filter.DELIVER;
+    if (!FailureHeaders.isAddressedTo(group, record.headers())) {
+      progress.done(record.offset());
+      skippedRecords = true;
+      return Fetcher.Verdict.SKIP;
+    }
+    return Fetcher.Verdict.DELIVER;
   }
 
   /** Removes and returns the at-most-once records that are now committed. */

@@ -57,9 +57,7 @@ final class Claims {
       return;
     }
     OffsetSpec start = session.config.start();
-    if (partition.assignment.fromStart()
-        || partition.retryStage() > 0
-        || start instanceof OffsetSpec.Earliest) {
+    if (partition.assignment.fromStart() || start instanceof OffsetSpec.Earliest) {
       send(partition, StartPolicy.START_EARLIEST, 0);
     } else if (start instanceof OffsetSpec.Latest) {
       send(partition, StartPolicy.START_LATEST, 0);

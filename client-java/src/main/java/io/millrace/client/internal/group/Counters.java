@@ -8,19 +8,18 @@ public final class Counters {
   public long handled;
   public long failed;
   public long retriedInPlace;
-  public long toRetryTopics;
   public long deadLetters;
   public long dropped;
+  public long circuitOpened;
   long lostBeforeClaim;
   long staleResults;
   long commits;
 
-  public ConsumerStats snapshot(Fetcher fetcher, long circuitOpened) {
+  public ConsumerStats snapshot(Fetcher fetcher) {
     return new ConsumerStats(
         handled,
         failed,
         retriedInPlace,
-        toRetryTopics,
         deadLetters,
         dropped,
         lostBeforeClaim + fetcher.recordsLost(),

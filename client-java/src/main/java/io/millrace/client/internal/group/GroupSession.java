@@ -67,7 +67,6 @@ public final class GroupSession {
   final SessionLock lock = new SessionLock();
   final Membership membership = new Membership();
   final Map<TopicPartition, AssignedPartition> partitions = new LinkedHashMap<>();
-  final SubscribedTopics topics;
   final Commits commits;
 
   /** Signalled when a commit finishes or a partition is closed. */
@@ -90,7 +89,7 @@ public final class GroupSession {
   private record PartitionFilter(SessionLock lock, AssignedPartition partition)
       implements Fetcher.Filter {
     @Override
-    public long check(RecordView record) {
+    public Fetcher.Verdict check(RecordView record) {
       return lock.get(() -> partition.admit(record));
     }
   }
@@ -98,7 +97,6 @@ public final class GroupSession {
   public GroupSession(ClientContext context, ConsumerConfig config) {
     this.context = context;
     this.config = config;
-    this.topics = new SubscribedTopics(config);
     ReaderConfig fetchConfig =
         ReaderConfig.builder()
             .prefetch(config.prefetch())
@@ -153,7 +151,7 @@ public final class GroupSession {
   }
 
   /** Reports a change to the coordinator without waiting for the next regular heartbeat. */
-  public void heartbeatNow() {
+  private void heartbeatNow() {
     coordinator.heartbeatNow();
   }
 
@@ -168,7 +166,7 @@ public final class GroupSession {
   }
 
   private void claim(Assigned assignment) {
-    var partition = new AssignedPartition(assignment, topics.originOf(assignment.topic()), config);
+    var partition = new AssignedPartition(assignment, config);
     AssignedPartition sameName = partitions.get(partition.name);
     if (sameName != null && !sameName.topicId().equals(partition.topicId())) {
       lose(sameName, "the topic was deleted and recreated");
@@ -286,8 +284,7 @@ public final class GroupSession {
   }
 
   private AssignedPartition replace(AssignedPartition closed) {
-    var next =
-        new AssignedPartition(closed.assignment, topics.originOf(closed.name.topic()), config);
+    var next = new AssignedPartition(closed.assignment, config);
     next.paused = closed.paused;
     next.announced = closed.announced;
     partitions.put(next.name, next);

@@ -5,7 +5,7 @@ import io.millrace.client.serialization.Serde;
 
 /**
  * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
- * unit of prefetch credit unless it is parked. Guarded by the session lock.
+ * unit of prefetch credit. Guarded by the session lock.
  */
 public final class PendingRecord {
 
@@ -13,7 +13,6 @@ public final class PendingRecord {
   private final ConsumerRecord<byte[], byte[]> record;
   private volatile ConsumerRecord<?, ?> deserialized;
   private boolean settled;
-  private boolean parked;
 
   PendingRecord(AssignedPartition partition, ConsumerRecord<byte[], byte[]> record) {
     this.partition = partition;
@@ -52,24 +51,6 @@ public final class PendingRecord {
     return !partition.isClaimed() && !partition.atMostOnce;
   }
 
-  public boolean isParked() {
-    return parked;
-  }
-
-  /** Releases the record's credit while it stays uncommitted, so that other keys can continue. */
-  public void park() {
-    if (!parked && !settled) {
-      parked = true;
-      partition.fetch.release(1, 0);
-    }
-  }
-
-  /** Reacquires credit if the record is parked. Returns false if none is available. */
-  public boolean unpark() {
-    parked = parked && !partition.fetch.tryAcquire();
-    return !parked;
-  }
-
   boolean isSettled() {
     return settled;
   }
@@ -79,8 +60,7 @@ public final class PendingRecord {
     if (!settled) {
       settled = true;
       partition.pending.remove(record.offset());
-      partition.fetch.release(parked ? 0 : 1, partition.progress.committed());
-      parked = false;
+      partition.fetch.release(1, partition.progress.committed());
     }
   }
 

@@ -5,17 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.Set;
-import java.util.stream.IntStream;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
-/** Checks key order under random completions, retries, pauses and removals. */
+/** Checks key order under random completions, retries and removals. */
 class KeyQueuesProperties {
 
   private record Item(int key, int number, boolean stale) {}
@@ -30,20 +27,15 @@ class KeyQueuesProperties {
     Map<Integer, Integer> added = new HashMap<>();
     Map<Integer, List<Integer>> handled = new HashMap<>();
     List<KeyQueue<Item>> running = new ArrayList<>();
-    Set<Integer> paused = new HashSet<>();
     long now = 0;
     int steps = 400;
     for (int step = 0; ; step++) {
       boolean drain = step >= steps;
-      if (drain) {
-        paused.forEach(k -> queues.resume(key(k)));
-        paused.clear();
-      }
-      if (drain && running.isEmpty() && queues.heads().isEmpty()) {
+      if (drain && queues.isEmpty()) {
         break;
       }
       now++;
-      switch (random.nextInt(drain ? 4 : 7)) {
+      switch (random.nextInt(drain ? 4 : 6)) {
         case 0, 1 -> {
           if (running.size() < workers) {
             KeyQueue<Item> queue = queues.take(now);
@@ -77,19 +69,8 @@ class KeyQueuesProperties {
           int number = stale ? -1 : added.merge(k, 1, Integer::sum);
           queues.add(key(k), new Item(k, number, stale));
         }
-        case 5 -> {
-          int k = random.nextInt(keys);
-          if (paused.remove(k)) {
-            assertThat(queues.resume(key(k))).isTrue();
-          } else {
-            paused.add(k);
-            queues.pause(key(k));
-          }
-        }
         default -> queues.remove(Item::stale);
       }
-      assertThat(IntStream.range(0, keys).filter(k -> queues.isRunning(key(k))).count())
-          .isEqualTo(running.size());
     }
     added.forEach(
         (k, count) -> {
@@ -99,7 +80,6 @@ class KeyQueuesProperties {
           }
           assertThat(handled.get(k)).isEqualTo(numbers);
         });
-    assertThat(IntStream.range(0, keys)).noneMatch(k -> queues.contains(key(k)));
   }
 
   private static OrderingKey key(int k) {

@@ -2,12 +2,10 @@ package io.millrace.client.internal.dispatch;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
 import io.millrace.client.internal.util.Ticks;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
@@ -46,8 +44,7 @@ class KeyQueuesTest {
     assertThat(again.first()).isEqualTo("a2");
     queues.done(again);
     queues.done(b);
-    assertThat(queues.heads()).isEmpty();
-    assertThat(queues.contains(key("a"))).isFalse();
+    assertThat(queues.isEmpty()).isTrue();
   }
 
   @Test
@@ -76,39 +73,6 @@ class KeyQueuesTest {
   }
 
   @Test
-  void pausedKeyKeepsItsRecordsInOrder() {
-    queues.add(key("a"), "a1");
-    KeyQueue<String> running = queues.take(0);
-    queues.pause(key("a"));
-    queues.retryAt(running, 10);
-    queues.add(key("a"), "a2");
-    queues.add(key("b"), "b1");
-    assertThat(takeAndFinish(100)).isEqualTo("b1");
-    assertThat(takeAndFinish(100)).isNull();
-    assertThat(queues.items(key("a"))).containsExactly("a1", "a2");
-    assertThat(queues.isPaused(key("a"))).isTrue();
-
-    assertThat(queues.resume(key("a"))).isTrue();
-    assertThat(queues.resume(key("a"))).isFalse();
-    assertThat(takeAndFinish(100)).isEqualTo("a1");
-    assertThat(takeAndFinish(100)).isEqualTo("a2");
-    assertThat(queues.contains(key("a"))).isFalse();
-  }
-
-  @Test
-  void emptyKeyStaysPaused() {
-    queues.pause(key("a"));
-    queues.add(key("a"), "a1");
-    assertThat(queues.take(0)).isNull();
-    queues.remove("a1"::equals);
-    assertThat(queues.isPaused(key("a"))).isTrue();
-    queues.add(key("a"), "a2");
-    assertThat(queues.take(0)).isNull();
-    queues.resume(key("a"));
-    assertThat(takeAndFinish(0)).isEqualTo("a2");
-  }
-
-  @Test
   void runningItemIsNeitherRemovedNorOvertaken() {
     queues.add(key("a"), "old1");
     queues.add(key("a"), "old2");
@@ -118,7 +82,7 @@ class KeyQueuesTest {
     assertThat(queues.take(0)).isNull();
     queues.done(running);
     assertThat(takeAndFinish(0)).isEqualTo("new1");
-    assertThat(queues.heads()).isEmpty();
+    assertThat(queues.isEmpty()).isTrue();
   }
 
   @Test
@@ -147,49 +111,5 @@ class KeyQueuesTest {
       buckets.add(key("customer-" + i * 64).hashCode() & 1023);
     }
     assertThat(buckets.size()).isGreaterThan(550);
-  }
-
-  @Test
-  void addFirstPutsOlderItemsInFront() {
-    queues.add(key("a"), "a3");
-    queues.add(key("b"), "b1");
-    queues.addFirst(key("a"), List.of("a1", "a2"));
-    assertThat(queues.items(key("a"))).containsExactly("a1", "a2", "a3");
-    KeyQueue<String> a = queues.take(key("a"));
-    assertThat(a.first()).isEqualTo("a1");
-    assertThat(queues.isRunning(key("a"))).isTrue();
-    assertThatThrownBy(() -> queues.take(key("a"))).isInstanceOf(IllegalStateException.class);
-    assertThatThrownBy(() -> queues.addFirst(key("a"), List.of("a0")))
-        .isInstanceOf(IllegalStateException.class);
-    queues.retryAt(a, 50);
-    assertThat(takeAndFinish(0)).isEqualTo("b1");
-    assertThat(takeAndFinish(0)).isNull();
-    for (String expected : List.of("a1", "a2", "a3")) {
-      assertThat(takeAndFinish(50)).isEqualTo(expected);
-    }
-    assertThat(queues.contains(key("a"))).isFalse();
-    assertThat(queues.heads()).isEmpty();
-  }
-
-  @Test
-  void takesAPausedOrWaitingQueueByKey() {
-    queues.pause(key("a"));
-    assertThat(queues.contains(key("a"))).isTrue();
-    queues.addFirst(key("a"), List.of("a1"));
-    queues.done(queues.take(key("a")));
-    assertThat(queues.isPaused(key("a"))).isTrue();
-    queues.addFirst(key("a"), List.of("a2"));
-    queues.retryAt(queues.take(key("a")), 10);
-    assertThat(takeAndFinish(Ticks.NEVER)).isNull();
-    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
-    queues.resume(key("a"));
-    assertThat(takeAndFinish(0)).isEqualTo("a2");
-
-    queues.add(key("b"), "b2");
-    queues.retryAt(queues.take(0), 1_000);
-    queues.addFirst(key("b"), List.of("b1"));
-    queues.done(queues.take(key("b")));
-    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
-    assertThat(takeAndFinish(0)).isEqualTo("b2");
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.client.internal.fetch;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.internal.util.Ticks;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -61,7 +60,7 @@ class FairCreditTest {
     FetchFixture fixture = new FetchFixture(Prefetch.of(900), 3, 3);
     fixture.state.cursors.values().forEach(cursor -> cursor.mayHaveBacklog = true);
     assertThat(fixture.credit().share()).isEqualTo(300);
-    fixture.cursor(1).pausedUntilNanos = Ticks.NEVER;
+    fixture.cursor(1).paused = true;
     fixture.cursor(2).retryLater("connection lost", 0);
     assertThat(fixture.credit().share()).isEqualTo(900);
   }

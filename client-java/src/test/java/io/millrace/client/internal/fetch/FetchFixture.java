@@ -55,7 +55,7 @@ final class FetchFixture {
   }
 
   FairCredit credit() {
-    return new FairCredit(state, Ticks.now());
+    return new FairCredit(state);
   }
 
   List<InFlightFetch> plan() {

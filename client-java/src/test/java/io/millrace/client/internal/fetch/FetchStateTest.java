@@ -3,7 +3,6 @@ package io.millrace.client.internal.fetch;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.internal.util.Ticks;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -23,13 +22,13 @@ class FetchStateTest {
   private Cursor paused(int partition, int batches, int batchBytes) {
     Cursor cursor = buffered(partition, batches, batchBytes);
     cursor.position = 3;
-    cursor.pausedUntilNanos = Ticks.NEVER;
+    cursor.paused = true;
     cursor.fetch = new InFlightFetch(1, List.of(cursor), null, 0, 0);
     return cursor;
   }
 
   private void trim() {
-    fixture.state.trimPausedBuffers(Ticks.now());
+    fixture.state.trimPausedBuffers();
   }
 
   @Test

@@ -1,32 +1,36 @@
-package io.millrace.client.internal.dispatch;
+package io.millrace.client.internal.util;
 
-import io.millrace.client.internal.group.GroupSession;
-import io.millrace.client.internal.util.Ticks;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 
 /**
  * Logs at most five warnings in ten seconds. The next warning after that reports how many were
- * suppressed. Not thread-safe.
+ * suppressed. Thread-safe.
  */
-final class RateLimitedLog {
+public final class RateLimitedLog {
 
   private static final int MAX_PER_WINDOW = 5;
   private static final long WINDOW_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final Logger log;
-  private final GroupSession session;
+  private final String group;
+  private final Executor writer;
   private long windowEndNanos;
   private int logged;
   private long suppressed;
 
-  RateLimitedLog(Logger log, GroupSession session) {
+  /**
+   * @param writer writes the messages, for example after a lock is released
+   */
+  public RateLimitedLog(Logger log, String group, Executor writer) {
     this.log = log;
-    this.session = session;
+    this.group = group;
+    this.writer = writer;
   }
 
-  /** Logs the message, and the stack trace if there is a cause, after the lock is released. */
-  void warn(String message, Throwable cause) {
+  /** Logs the message, and the stack trace if there is a cause. */
+  public synchronized void warn(String message, Throwable cause) {
     if (Ticks.now() >= windowEndNanos) {
       windowEndNanos = Ticks.now() + WINDOW_NANOS;
       logged = 0;
@@ -38,11 +42,11 @@ final class RateLimitedLog {
     String suffix = suppressed == 0 ? "" : " (" + suppressed + " similar messages suppressed)";
     logged++;
     suppressed = 0;
-    session.lock().defer(() -> write(message + suffix, cause));
+    writer.execute(() -> write(message + suffix, cause));
   }
 
   private void write(String message, Throwable cause) {
-    String text = "Group " + session.config().group() + ": " + message;
+    String text = "Group " + group + ": " + message;
     try {
       log.warn(text, cause);
     } catch (RuntimeException e) {
