@@ -63,6 +63,7 @@ public final class Broker implements AutoCloseable {
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
   private final ApiLayer api;
+  private final MonitorLayer monitor;
   private final List<Listener> listeners = new ArrayList<>();
   private final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses =
       new ConcurrentHashMap<>();
@@ -110,6 +111,7 @@ public final class Broker implements AutoCloseable {
     cluster = new ClusterLayer(context, raft, this::transferLeadership);
     partitions = new PartitionLayer(context, raft, cluster);
     api = new ApiLayer(context, raft, cluster, partitions);
+    monitor = new MonitorLayer(context, raft, cluster, partitions);
   }
 
   private Collection<Integer> brokersOf(String raftGroup) {
@@ -148,7 +150,7 @@ public final class Broker implements AutoCloseable {
     for (Listener listener : ServiceLoader.load(Listener.class, Broker.class.getClassLoader())) {
       if (listener.setting().equals(setting)) {
         listeners.add(listener);
-        var services = new BrokerServices(context, raft, cluster, partitions, api);
+        var services = new BrokerServices(context, raft, cluster, partitions, api, monitor);
         listenerAddresses.put(setting, listener.start(services));
         return;
       }
@@ -316,6 +318,7 @@ public final class Broker implements AutoCloseable {
   /** Stops the tasks that could bring leadership back to this broker. */
   private void beginStop() {
     stopped = true;
+    monitor.readiness.beginShutdown();
     cluster.balancer.close();
     cluster.registrar.close();
   }

@@ -1,6 +1,9 @@
 package io.millrace.broker;
 
+import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
@@ -30,6 +33,10 @@ final class BrokerContext {
   final LocalBroker self;
   final DiskSpace diskSpace;
   final BrokerExecutors executors;
+  final EventLog events = new EventLog();
+
+  /** Forwards to exactly one registry: that of the HTTP listener, or else one in memory. */
+  final CompositeMeterRegistry meters = new CompositeMeterRegistry();
 
   /** A coarse timer for request deadlines. */
   final HashedWheelTimer timer;
@@ -61,6 +68,9 @@ final class BrokerContext {
     this.disk = disk;
     this.directory = directory;
     self = directory.identity();
+    if (config.get(BrokerConfig.HTTP_LISTEN) == null) {
+      meters.add(new SimpleMeterRegistry());
+    }
     disk.createDirectory(directory.topics());
     long lowBytes = config.get(BrokerConfig.DISK_LOW_BYTES);
     DiskSpace.Limits limits =

@@ -3,6 +3,7 @@ package io.millrace.broker;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
@@ -104,11 +105,13 @@ final class RaftLayer {
           @Override
           public void down(int brokerId, String reason) {
             replicas.brokerDown(brokerId);
+            context.events.add(EventLog.Kind.BROKER, "Broker %s is down: %s", brokerId, reason);
           }
 
           @Override
           public void up(int brokerId) {
             replicas.brokerUp(brokerId);
+            context.events.add(EventLog.Kind.BROKER, "Broker %s is up", brokerId);
           }
         });
     context.directory.bootstrapVoters().forEach(network::addPeer);

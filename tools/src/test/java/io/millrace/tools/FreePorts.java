@@ -1,5 +1,6 @@
 package io.millrace.tools;
 
+import io.millrace.tools.cli.ClusterFile;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -15,14 +16,18 @@ public final class FreePorts {
 
   private FreePorts() {}
 
-  /** Returns the first of {@code count} consecutive free ports. */
+  /** Returns the first of {@code count} consecutive ports on which brokers can start. */
   public static int find(int count) {
     // Random, so that parallel builds rarely collide.
     return new Random()
         .ints(1_000, FIRST_PORT, LAST_PORT)
-        .filter(port -> IntStream.range(port, port + count).allMatch(FreePorts::isFree))
+        .filter(port -> IntStream.range(port, port + count).allMatch(FreePorts::fitsBroker))
         .findFirst()
         .orElseThrow();
+  }
+
+  private static boolean fitsBroker(int port) {
+    return ClusterFile.portsOf(port).stream().allMatch(FreePorts::isFree);
   }
 
   private static boolean isFree(int port) {

@@ -96,6 +96,11 @@ public final class EmbeddedCluster implements AutoCloseable {
       return this;
     }
 
+    /** Serves metrics, health checks and the web console at {@link EmbeddedCluster#httpUrl}. */
+    public Builder http() {
+      return setting(BrokerConfig.HTTP_LISTEN.name(), HOST + ":0");
+    }
+
     /** Sets a key of {@code broker.properties} on every broker. */
     public Builder setting(String key, Object value) {
       return perBrokerSetting(key, id -> value);
@@ -325,6 +330,19 @@ public final class EmbeddedCluster implements AutoCloseable {
   public String addressOf(int id) {
     InetSocketAddress address = broker(id).address();
     return address.getHostString() + ":" + address.getPort();
+  }
+
+  /**
+   * Returns the {@code http://host:port} URL of a running broker.
+   *
+   * @throws IllegalStateException if the cluster was built without {@link Builder#http}
+   */
+  public String httpUrl(int id) {
+    InetSocketAddress address = broker(id).address(BrokerConfig.HTTP_LISTEN);
+    if (address == null) {
+      throw new IllegalStateException("HTTP is disabled; call http() on the builder");
+    }
+    return "http://" + HOST + ":" + address.getPort();
   }
 
   /** Shuts a broker down cleanly, after transferring its leaderships. */

@@ -86,6 +86,11 @@ public final class ClusterMetadata implements MetadataService {
     return group.state();
   }
 
+  /** Returns whether this broker is in contact with the metadata leader, or leads a majority. */
+  public boolean hasLeaderContact() {
+    return describer.hasLeaderContact();
+  }
+
   @Override
   public MetadataResponse describe(MetadataRequest request) {
     return describer.describe(request);

@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  * term wins. The term is kept after a leader steps down, so that a delayed announcement from an
  * older leader is ignored.
  *
- * <p>Thread-safe. Listeners run on the calling thread, outside the lock.
+ * <p>Thread-safe. Listeners run on the calling thread, outside the lock unless noted.
  */
 public final class LeaderDirectory {
 
@@ -49,6 +49,13 @@ public final class LeaderDirectory {
 
     /** Called when this broker gains a leadership, or with term 0 when it loses one. */
     default void localLeaderChanged(RaftGroupId key, long term) {}
+
+    /**
+     * Called under the directory's lock when a partition has a leader in a new term.
+     *
+     * @param first whether this broker knew no earlier leader of the partition
+     */
+    default void elected(RaftGroupId key, Leader leader, boolean first) {}
   }
 
   private record Entry(int broker, long term, boolean leads) {}
@@ -153,6 +160,9 @@ public final class LeaderDirectory {
     }
     Entry entry = new Entry(broker, term, true);
     entries.put(key, entry);
+    if (known == null || known.term() < term) {
+      listeners.forEach(listener -> listener.elected(key, new Leader(broker, term), known == null));
+    }
     return !entry.equals(known);
   }
 

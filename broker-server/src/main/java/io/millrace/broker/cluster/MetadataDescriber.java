@@ -42,7 +42,7 @@ final class MetadataDescriber {
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell
    * clients that a topic does not exist.
    */
-  private boolean hasLeaderContact() {
+  boolean hasLeaderContact() {
     int leader = group.leader();
     return group.isFresh()
         || leader != 0

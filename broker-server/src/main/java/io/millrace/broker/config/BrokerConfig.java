@@ -67,6 +67,14 @@ public final class BrokerConfig {
           config -> null,
           "The host:port for metrics, health checks and the web console. Default: disabled.");
 
+  public static final ConfigKey<List<String>> HTTP_ALLOWED_HOSTS =
+      define(
+          "http.allowed.hosts",
+          ConfigKey::parseHostNames,
+          config -> List.of(),
+          "Comma-separated host names under which the console may be opened, besides localhost,"
+              + " IP addresses and the hosts of http.listen and advertised.");
+
   public static final ConfigKey<HostPort> KAFKA_LISTEN =
       define(
           "kafka.listen",

@@ -55,6 +55,14 @@ public record ConfigKey<T>(
     return Path.of(text).toAbsolutePath().normalize();
   }
 
+  static List<String> parseHostNames(String text) {
+    List<String> names = List.of(text.split("\\s*,\\s*", -1));
+    if (!names.stream().allMatch(name -> name.matches("[\\w.-]+"))) {
+      throw new IllegalArgumentException("expected host names without scheme, port or wildcards");
+    }
+    return names;
+  }
+
   /** Parses {@code id@host:port,id@host:port}. */
   static SortedMap<Integer, HostPort> parseBrokers(String text) {
     SortedMap<Integer, HostPort> brokers = new TreeMap<>();

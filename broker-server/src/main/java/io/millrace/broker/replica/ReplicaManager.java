@@ -484,6 +484,11 @@ public final class ReplicaManager implements AutoCloseable {
     return allRunning().stream().anyMatch(Replica::isDiskHung);
   }
 
+  /** Returns whether any replica is still opening its log. */
+  public boolean isAnyStarting() {
+    return slots.values().stream().anyMatch(slot -> slot.state == State.STARTING);
+  }
+
   /** Returns whether all replicas have been checked at startup and their faults are persisted. */
   public boolean allSettled() {
     return slots.values().stream()

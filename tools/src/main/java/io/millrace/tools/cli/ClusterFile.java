@@ -32,6 +32,12 @@ public record ClusterFile(
 
   public static final int VERSION = 1;
   public static final int MAX_PORT = 65_535;
+  private static final int HTTP_PORT_OFFSET = 100;
+  private static final int KAFKA_PORT_OFFSET = 200;
+
+  /** The highest port of a broker whose HTTP and Kafka ports are valid too. */
+  public static final int MAX_BROKER_PORT = MAX_PORT - KAFKA_PORT_OFFSET;
+
   private static final Gson JSON =
       new GsonBuilder().disableHtmlEscaping().setPrettyPrinting().create();
 
@@ -47,6 +53,14 @@ public record ClusterFile(
       return host + ":" + port;
     }
 
+    public String httpAddress() {
+      return host + ":" + (port + HTTP_PORT_OFFSET);
+    }
+
+    public String kafkaAddress() {
+      return host + ":" + (port + KAFKA_PORT_OFFSET);
+    }
+
     private boolean isValid() {
       return id > 0 && host != null && !host.isBlank() && port > 0 && port <= MAX_PORT;
     }
@@ -54,6 +68,11 @@ public record ClusterFile(
 
   public ClusterFile {
     javaOptions = Objects.requireNonNullElse(javaOptions, List.of());
+  }
+
+  /** Returns the ports that a broker occupies: its own, its HTTP port and its Kafka port. */
+  public static List<Integer> portsOf(int brokerPort) {
+    return List.of(brokerPort, brokerPort + HTTP_PORT_OFFSET, brokerPort + KAFKA_PORT_OFFSET);
   }
 
   /** Reads the file, or throws {@link CommandException} if it is unreadable or invalid. */

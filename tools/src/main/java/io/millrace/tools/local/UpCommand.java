@@ -32,7 +32,9 @@ final class UpCommand implements Callable<Integer> {
   @Option(
       names = "--base-port",
       paramLabel = "PORT",
-      description = "First of the brokers' ports. Default: " + LocalCluster.DEFAULT_BASE_PORT)
+      description =
+          "First of the brokers' ports. Each also uses +100 for HTTP and +200 for Kafka. Default: "
+              + LocalCluster.DEFAULT_BASE_PORT)
   private Integer basePort;
 
   @Option(
@@ -78,6 +80,7 @@ final class UpCommand implements Callable<Integer> {
     fields.put("clusterId", cluster.file().clusterId());
     fields.put("brokers", cluster.file().brokers().size());
     fields.put("bootstrap", String.join(",", cluster.file().addresses()));
+    fields.put("console", "http://" + cluster.file().brokers().get(0).httpAddress());
     fields.put("home", context.home().directory().toString());
     context.output().fields(fields);
     return ExitCodes.OK;

@@ -31,6 +31,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests file handling and validation, without running brokers. */
 @Timeout(60)
@@ -123,10 +125,11 @@ class LocalClusterTest {
     assertThat(home.directory()).doesNotExist();
   }
 
-  @Test
-  void doesNotStartBrokerWhosePortIsInUse() throws IOException {
+  @ParameterizedTest
+  @ValueSource(ints = {0, 100, 200})
+  void doesNotStartBrokerWhosePortIsInUse(int offset) throws IOException {
     LocalCluster cluster = create(1);
-    int port = cluster.file().brokers().get(0).port();
+    int port = cluster.file().brokers().get(0).port() + offset;
 
     try (var taken = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
       assertThat(taken.isBound()).isTrue();
@@ -325,10 +328,10 @@ class LocalClusterTest {
 
   @Test
   void portsAreCheckedWithoutOverflow() {
-    for (int port : new int[] {0, -1, 65_534, Integer.MAX_VALUE, Integer.MIN_VALUE}) {
+    for (int port : new int[] {0, -1, 65_334, Integer.MAX_VALUE, Integer.MIN_VALUE}) {
       assertThatThrownBy(() -> LocalCluster.openOrCreate(home, settings(3, port)))
           .isInstanceOf(UsageException.class)
-          .hasMessage("--base-port must be between 1 and 65533, but is " + port);
+          .hasMessage("--base-port must be between 1 and 65333, but is " + port);
     }
   }
 
@@ -336,10 +339,10 @@ class LocalClusterTest {
   void validatesPortOfAddedBroker() throws IOException {
     LocalCluster cluster = create(1);
 
-    for (int port : new int[] {0, -5, 65_536}) {
+    for (int port : new int[] {0, -5, 65_336}) {
       assertThatThrownBy(() -> cluster.add(port))
           .isInstanceOf(UsageException.class)
-          .hasMessageContaining("--port must be between 1 and 65535, but is " + port);
+          .hasMessageContaining("--port must be between 1 and 65335, but is " + port);
     }
     assertThat(LocalCluster.open(home).file().brokers()).hasSize(1);
   }

@@ -2,7 +2,6 @@ package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.millrace.broker.cluster.message.CreateTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.raft.ProposalCallback;
@@ -39,6 +38,9 @@ public final class MetadataGroup implements ReplicaStateMachine {
   public interface Listener {
     /** Called after the state or the leader has changed. */
     void metadataChanged();
+
+    /** Called once for each command that succeeds, with the states before and after it. */
+    default void applied(MetadataCommand command, MetadataState before, MetadataState after) {}
   }
 
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
@@ -155,6 +157,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     if (command == null) {
       return;
     }
+    MetadataState before = state;
     MetadataState.Step step = applied.apply(index, command);
     applied = step.state();
     publish();
@@ -162,23 +165,11 @@ public final class MetadataGroup implements ReplicaStateMachine {
     MetadataResult result = step.result();
     if (!MetadataResults.isDone(result)) {
       LOG.info("Rejected metadata entry {}: {}", index, result.getErrorText());
-    } else if (local != null) {
-      logTopicChange(command);
+    } else if (applied.index() > before.index()) {
+      listeners.forEach(listener -> listener.applied(command, before, step.state()));
     }
     if (local instanceof Pending pending) {
       pending.outcome.complete(new ProposalOutcome.Applied(result));
-    }
-  }
-
-  /** Logs on the proposing broker only, so that replaying the log does not repeat the message. */
-  private static void logTopicChange(MetadataCommand command) {
-    if (command.hasCreateTopic()) {
-      CreateTopic topic = command.getCreateTopic();
-      LOG.info("Created topic {} with id {}", topic.getName(), Uuids.of(topic.getId()));
-    } else if (command.hasAlterTopic()) {
-      LOG.info("Changed the settings of topic {}", command.getAlterTopic().getName());
-    } else if (command.hasDeleteTopic()) {
-      LOG.info("Deleted topic {}", command.getDeleteTopic().getName());
     }
   }
 

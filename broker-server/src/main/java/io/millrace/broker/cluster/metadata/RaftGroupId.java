@@ -11,7 +11,7 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
   /**
    * Decodes an id, or returns null if it is malformed. An empty topic id means the metadata group.
    */
-  static RaftGroupId of(ByteString topicId, int partition) {
+  public static RaftGroupId of(ByteString topicId, int partition) {
     if (topicId.isEmpty()) {
       return METADATA;
     }

@@ -71,7 +71,7 @@ public final class TortureCommand implements Callable<Integer> {
       names = "--base-port",
       paramLabel = "PORT",
       description = "First of the brokers' ports. Default: ${DEFAULT-VALUE}")
-  private int basePort = 19_901;
+  private int basePort = 19_851;
 
   private final CommandContext context;
   private volatile boolean signalled;

@@ -1,0 +1,64 @@
+package io.millrace.http;
+
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.Listener;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.config.HostPort;
+import io.millrace.http.server.AllowedHosts;
+import io.millrace.http.server.HttpServer;
+import io.millrace.http.server.Response;
+import io.millrace.http.server.Route;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/** Connects the HTTP routes to a broker. */
+public final class HttpListener implements Listener {
+
+  private PrometheusRoute metrics;
+  private HttpServer server;
+
+  @Override
+  public ConfigKey<HostPort> setting() {
+    return BrokerConfig.HTTP_LISTEN;
+  }
+
+  @Override
+  public InetSocketAddress start(BrokerServices broker) throws IOException {
+    metrics = new PrometheusRoute(broker);
+    Map<String, Route> monitoring =
+        Map.of(
+            "/metrics", metrics,
+            "/health/live", request -> Response.text(200, "live"),
+            "/health/ready", request -> readiness(broker.readiness().problems()));
+    Route console = request -> Response.text(404, "Not found");
+    server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
+    return server.start(broker.config().get(setting()));
+  }
+
+  private static Response readiness(List<String> problems) {
+    return problems.isEmpty()
+        ? Response.text(200, "ready")
+        : Response.text(503, "not ready: " + String.join("; ", problems));
+  }
+
+  private static AllowedHosts allowedHosts(BrokerConfig config) {
+    List<String> names = new ArrayList<>(config.get(BrokerConfig.HTTP_ALLOWED_HOSTS));
+    names.add(config.get(BrokerConfig.HTTP_LISTEN).host());
+    names.add(config.get(BrokerConfig.ADVERTISED).host());
+    return new AllowedHosts(names);
+  }
+
+  @Override
+  public void close() {
+    if (server != null) {
+      server.close();
+    }
+    if (metrics != null) {
+      metrics.close();
+    }
+  }
+}

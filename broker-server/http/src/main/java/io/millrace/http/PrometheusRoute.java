@@ -1,0 +1,69 @@
+package io.millrace.http;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.micrometer.core.instrument.FunctionCounter;
+import io.micrometer.core.instrument.Meter;
+import io.micrometer.core.instrument.binder.jvm.JvmGcMetrics;
+import io.micrometer.core.instrument.binder.jvm.JvmMemoryMetrics;
+import io.micrometer.core.instrument.binder.jvm.JvmThreadMetrics;
+import io.micrometer.core.instrument.binder.system.FileDescriptorMetrics;
+import io.micrometer.core.instrument.binder.system.UptimeMetrics;
+import io.micrometer.core.instrument.config.MeterFilter;
+import io.micrometer.prometheusmetrics.PrometheusConfig;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import io.millrace.broker.BrokerServices;
+import io.millrace.http.server.Request;
+import io.millrace.http.server.Response;
+import io.millrace.http.server.Route;
+import java.time.Duration;
+
+/** Serves the metrics of the broker and its JVM in the Prometheus text format. */
+final class PrometheusRoute implements Route, AutoCloseable {
+
+  private static final String CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+  private static final String PREFIX = "millrace.";
+
+  private final PrometheusMeterRegistry prometheus =
+      new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+  private final JvmGcMetrics gc = new JvmGcMetrics();
+  private final BrokerServices broker;
+
+  PrometheusRoute(BrokerServices broker) {
+    this.broker = broker;
+    prometheus
+        .config()
+        .meterFilter(
+            new MeterFilter() {
+              @Override
+              public Meter.Id map(Meter.Id id) {
+                return id.getName().startsWith(PREFIX) ? id : id.withName(PREFIX + id.getName());
+              }
+            });
+    broker.meters().add(prometheus);
+    gc.bindTo(prometheus);
+    new JvmMemoryMetrics().bindTo(prometheus);
+    new JvmThreadMetrics().bindTo(prometheus);
+    new FileDescriptorMetrics().bindTo(prometheus);
+    new UptimeMetrics().bindTo(prometheus);
+    FunctionCounter.builder(
+            "process.cpu.seconds", ProcessHandle.current(), PrometheusRoute::cpuSeconds)
+        .description("CPU time of the broker process")
+        .register(prometheus);
+  }
+
+  private static double cpuSeconds(ProcessHandle process) {
+    return process.info().totalCpuDuration().orElse(Duration.ZERO).toMillis() / 1e3;
+  }
+
+  @Override
+  public synchronized Response handle(Request request) {
+    return new Response(200, CONTENT_TYPE, prometheus.scrape().getBytes(UTF_8));
+  }
+
+  @Override
+  public void close() {
+    gc.close();
+    prometheus.close();
+  }
+}

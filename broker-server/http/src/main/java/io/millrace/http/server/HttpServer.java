@@ -1,0 +1,179 @@
+package io.millrace.http.server;
+
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.config.HostPort;
+import io.netty.bootstrap.ServerBootstrap;
+import io.netty.channel.ChannelFuture;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInitializer;
+import io.netty.channel.ChannelOption;
+import io.netty.channel.EventLoopGroup;
+import io.netty.channel.SimpleChannelInboundHandler;
+import io.netty.channel.socket.SocketChannel;
+import io.netty.channel.socket.nio.NioServerSocketChannel;
+import io.netty.handler.codec.http.HttpMethod;
+import io.netty.handler.codec.http.HttpRequest;
+import io.netty.handler.codec.http.HttpRequestDecoder;
+import io.netty.handler.codec.http.HttpResponseEncoder;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.Map;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Serves monitoring routes and the console. The two have separate workers, because console requests
+ * can wait for other brokers and must not delay a health check.
+ */
+public final class HttpServer implements AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(HttpServer.class);
+
+  static final int MAX_CONNECTIONS = 256;
+  private static final int MAX_CONNECTION_SECONDS = 30;
+  private static final int CLOSE_SECONDS = 5;
+
+  private final Map<String, Route> monitoring;
+  private final Route console;
+  private final AllowedHosts consoleHosts;
+  private final Workers monitoringWorkers;
+  private final Workers consoleWorkers;
+  private final EventLoopGroup loop;
+
+  // Used only by the single event loop.
+  private int connections;
+
+  /**
+   * Creates a server that does not listen yet.
+   *
+   * @param monitoring routes by exact path. They accept any Host header, because scrapers and load
+   *     balancers use names that the broker does not know.
+   * @param console the route for all other paths
+   */
+  public HttpServer(
+      BrokerExecutors executors,
+      Map<String, Route> monitoring,
+      Route console,
+      AllowedHosts consoleHosts) {
+    this.monitoring = Map.copyOf(monitoring);
+    this.console = console;
+    this.consoleHosts = consoleHosts;
+    monitoringWorkers = new Workers(executors, "http-monitoring");
+    consoleWorkers = new Workers(executors, "http-console");
+    loop = executors.newEventLoops("http", 1);
+  }
+
+  /** Starts listening and returns the bound address. */
+  public InetSocketAddress start(HostPort address) throws IOException {
+    ChannelFuture bound =
+        new ServerBootstrap()
+            .group(loop)
+            .channel(NioServerSocketChannel.class)
+            .option(ChannelOption.SO_REUSEADDR, true)
+            .childHandler(new Initializer())
+            .bind(address.resolve())
+            .awaitUninterruptibly();
+    if (!bound.isSuccess()) {
+      throw new IOException(
+          "Cannot listen on %s: %s. Free the port or change the http.listen setting"
+              .formatted(address, bound.cause().getMessage()),
+          bound.cause());
+    }
+    return (InetSocketAddress) bound.channel().localAddress();
+  }
+
+  /** Every request passes through here. Throws {@link HttpException} to reject it. */
+  private void dispatch(HttpRequest raw, Function<Response, ChannelFuture> sender) {
+    Request request = Request.parse(raw);
+    Route route = monitoring.get(request.path());
+    if (route != null) {
+      monitoringWorkers.submit(route, request, sender);
+    } else {
+      consoleHosts.check(raw);
+      consoleWorkers.submit(console, request, sender);
+    }
+  }
+
+  /** Closes all connections and interrupts the running routes. */
+  @Override
+  public void close() {
+    monitoringWorkers.close();
+    consoleWorkers.close();
+    loop.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
+        .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+  }
+
+  private final class Initializer extends ChannelInitializer<SocketChannel> {
+    @Override
+    protected void initChannel(SocketChannel channel) {
+      if (connections == MAX_CONNECTIONS) {
+        channel.close();
+        return;
+      }
+      connections++;
+      Runnable close = channel::close;
+      Future<?> deadline = loop.schedule(close, MAX_CONNECTION_SECONDS, TimeUnit.SECONDS);
+      channel
+          .closeFuture()
+          .addListener(
+              closed -> {
+                connections--;
+                deadline.cancel(false);
+              });
+      // The decoder limits the request line to 4 KiB and the headers to 8 KiB.
+      channel
+          .pipeline()
+          .addLast(new HttpRequestDecoder(), new HttpResponseEncoder(), new Exchange(channel));
+    }
+  }
+
+  /** Responds to the first request of a connection and discards all further input. */
+  private final class Exchange extends SimpleChannelInboundHandler<Object> {
+    private final SocketChannel channel;
+    private boolean started;
+
+    Exchange(SocketChannel channel) {
+      this.channel = channel;
+    }
+
+    @Override
+    protected void channelRead0(ChannelHandlerContext context, Object message) {
+      if (started || !(message instanceof HttpRequest request)) {
+        return;
+      }
+      started = true;
+      channel.config().setAutoRead(false);
+      boolean withBody = !request.method().equals(HttpMethod.HEAD);
+      try {
+        dispatch(request, response -> send(response, withBody));
+      } catch (HttpException e) {
+        send(e.toResponse(), withBody);
+      }
+    }
+
+    /**
+     * Leaves it to the client to close. Closing with unread input would reset the connection, which
+     * can discard the response (RFC 9112, section 9.6).
+     */
+    private ChannelFuture send(Response response, boolean withBody) {
+      return channel
+          .writeAndFlush(response.encode(withBody))
+          .addListener(
+              sent -> {
+                channel.shutdownOutput();
+                channel.config().setAutoRead(true);
+              });
+    }
+
+    @Override
+    public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
+      FatalErrorHandler.reportIfError(cause);
+      LOG.debug("Closing the HTTP connection from {}", channel.remoteAddress(), cause);
+      channel.close();
+    }
+  }
+}

@@ -1,0 +1,194 @@
+package io.millrace.broker.monitor;
+
+import com.google.protobuf.Message;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.message.LossAccepted;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.EventLog.Kind;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.StringJoiner;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
+
+/**
+ * Reports elections and metadata changes. Every running broker reports all events, so any console
+ * shows them. Only the leader counts one, so the counters can be summed over brokers. Thread-safe.
+ */
+public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirectory.Listener {
+
+  private final int brokerId;
+  private final MetadataGroup metadata;
+  private final Predicate<MetadataState> caughtUp;
+  private final EventLog events;
+  private final Counter elections;
+  private final Counter rebalances;
+  private final AtomicInteger metadataLeader = new AtomicInteger();
+
+  /**
+   * Creates the listener.
+   *
+   * @param caughtUp whether a state includes everything that was committed before this broker
+   *     started
+   */
+  public ClusterEvents(
+      int brokerId,
+      MetadataGroup metadata,
+      Predicate<MetadataState> caughtUp,
+      EventLog events,
+      MeterRegistry meters) {
+    this.brokerId = brokerId;
+    this.metadata = metadata;
+    this.caughtUp = caughtUp;
+    this.events = events;
+    elections =
+        Counter.builder("millrace.elections")
+            .description("Raft elections that this broker has won")
+            .register(meters);
+    rebalances =
+        Counter.builder("millrace.group.rebalances")
+            .description("Consumer group rebalances that this broker has coordinated")
+            .tag("protocol", "native")
+            .register(meters);
+  }
+
+  @Override
+  public void leadersChanged() {}
+
+  @Override
+  public void elected(RaftGroupId key, LeaderDirectory.Leader leader, boolean first) {
+    countElection(leader.broker());
+    if (!first) {
+      events.add(
+          Kind.ELECTION,
+          "Broker %s leads %s in term %s",
+          leader.broker(),
+          metadata.state().nameOf(key),
+          leader.term());
+    }
+  }
+
+  @Override
+  public void metadataChanged() {
+    int leader = metadata.isReady() ? brokerId : metadata.leader();
+    if (metadataLeader.getAndSet(leader) != leader && leader != 0) {
+      countElection(leader);
+      events.add(Kind.ELECTION, "Broker %s leads the metadata", leader);
+    }
+  }
+
+  private void countElection(int winner) {
+    if (winner == brokerId) {
+      elections.increment();
+    }
+  }
+
+  @Override
+  public void applied(MetadataCommand command, MetadataState before, MetadataState after) {
+    if (!metadata.isReady() && !caughtUp.test(before)) {
+      return; // The broker is replaying old commands.
+    }
+    switch (command.getCommandCase()) {
+      case CREATE_TOPIC -> topicChanged(command.getCreateTopic().getName(), before, after);
+      case ALTER_TOPIC -> topicChanged(command.getAlterTopic().getName(), before, after);
+      case DELETE_TOPIC -> topicChanged(command.getDeleteTopic().getName(), before, after);
+      case UPDATE_GROUP -> groupChanged(command.getUpdateGroup().getGroup(), before, after);
+      case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
+      case SET_TARGETS -> reassigned(before, after);
+      case SET_DRAINING ->
+          admin(
+              "%s decommissioning broker %s",
+              command.getSetDraining().getDraining() ? "Started" : "Cancelled",
+              command.getSetDraining().getBroker());
+      case FORGET_BROKER -> admin("Removed broker %s", command.getForgetBroker().getBroker());
+      case LOSS_ACCEPTED -> lossAccepted(command.getLossAccepted());
+      default -> {} // Internal bookkeeping.
+    }
+  }
+
+  /** Compares the states, because a retried command succeeds without changing anything. */
+  private void topicChanged(String name, MetadataState before, MetadataState after) {
+    TopicEntry old = before.topic(name);
+    TopicEntry topic = after.topic(name);
+    if (Objects.equals(old, topic)) {
+      return;
+    }
+    if (old == null) {
+      admin(
+          "Created topic %s (partitions: %s, replicas: %s, id: %s)",
+          name, topic.partitions().size(), topic.settings().getReplicas(), topic.id());
+    } else if (topic == null) {
+      admin("Deleted topic %s", name);
+    } else {
+      admin("Changed topic %s: %s", name, differences(old.settings(), topic.settings()));
+    }
+  }
+
+  private static String differences(Message before, Message after) {
+    StringJoiner text = new StringJoiner(", ");
+    for (var field : before.getDescriptorForType().getFields()) {
+      if (!before.getField(field).equals(after.getField(field))) {
+        text.add(
+            field.getName() + " from " + before.getField(field) + " to " + after.getField(field));
+      }
+    }
+    return text.toString();
+  }
+
+  private void groupChanged(String name, MetadataState before, MetadataState after) {
+    ConsumerGroupEntry group = before.groups().get(name);
+    Map<String, MemberEntry> old = group == null ? Map.of() : group.members();
+    Map<String, MemberEntry> members = after.groups().get(name).members();
+    reportMembers(old, members.keySet(), "left group " + name);
+    reportMembers(members, old.keySet(), "joined group " + name);
+    boolean rebalanced =
+        !old.keySet().equals(members.keySet())
+            || members.values().stream()
+                .anyMatch(m -> !m.target().equals(old.get(m.id()).target()));
+    if (rebalanced && metadata.isReady()) {
+      rebalances.increment();
+    }
+  }
+
+  private void reportMembers(Map<String, MemberEntry> members, Set<String> except, String action) {
+    for (MemberEntry member : members.values()) {
+      if (!except.contains(member.id())) {
+        events.add(Kind.GROUP, "Member %s (client %s) %s", member.id(), member.clientId(), action);
+      }
+    }
+  }
+
+  private void reassigned(MetadataState before, MetadataState after) {
+    for (RaftGroupId key : before.groupKeys()) {
+      List<Integer> from = before.group(key).voterBrokers();
+      List<Integer> to = after.group(key).voterBrokers();
+      if (!from.equals(to)) {
+        admin("Reassigning %s from brokers %s to %s", after.nameOf(key), from, to);
+      }
+    }
+  }
+
+  private void lossAccepted(LossAccepted loss) {
+    String name = metadata.state().nameOf(RaftGroupId.of(loss.getTopicId(), loss.getPartition()));
+    if (loss.getClear()) {
+      admin("Cleared the data loss warning of %s", name);
+    } else {
+      admin("Forced an unsafe recovery of %s: %s", name, loss.getText());
+    }
+  }
+
+  private void admin(String format, Object... arguments) {
+    events.add(Kind.ADMIN, format, arguments);
+  }
+}

@@ -1,0 +1,63 @@
+package io.millrace.broker.monitor;
+
+import io.millrace.broker.io.DiskSpace;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.BooleanSupplier;
+
+/** Decides whether this broker can serve clients. Thread-safe, and does no I/O. */
+public final class Readiness {
+
+  private final BooleanSupplier replicasOpen;
+  private final BooleanSupplier hasMetadataLeader;
+  private final BooleanSupplier diskHangs;
+  private final DiskSpace diskSpace;
+  private volatile boolean started;
+  private volatile boolean shuttingDown;
+
+  /**
+   * Creates the check.
+   *
+   * @param replicasOpen whether the broker has loaded the metadata and opened its replicas
+   */
+  public Readiness(
+      BooleanSupplier replicasOpen,
+      BooleanSupplier hasMetadataLeader,
+      BooleanSupplier diskHangs,
+      DiskSpace diskSpace) {
+    this.replicasOpen = replicasOpen;
+    this.hasMetadataLeader = hasMetadataLeader;
+    this.diskHangs = diskHangs;
+    this.diskSpace = diskSpace;
+  }
+
+  /** Returns the reasons why the broker is not ready, or an empty list if it is. */
+  public List<String> problems() {
+    List<String> problems = new ArrayList<>();
+    // Checked only until it first holds, so that creating a topic does not make a broker unready.
+    if (started || replicasOpen.getAsBoolean()) {
+      started = true;
+    } else {
+      problems.add("the broker is starting");
+    }
+    if (shuttingDown) {
+      problems.add("the broker is shutting down");
+    }
+    if (!hasMetadataLeader.getAsBoolean()) {
+      problems.add("no contact with a metadata quorum");
+    }
+    if (diskSpace.level() != DiskSpace.Level.NORMAL) {
+      problems.add(
+          "the disk is full (%s bytes free, disk.low.bytes is %s)"
+              .formatted(diskSpace.freeBytes(), diskSpace.limits().lowBytes()));
+    }
+    if (diskHangs.getAsBoolean()) {
+      problems.add("the disk does not respond");
+    }
+    return problems;
+  }
+
+  public void beginShutdown() {
+    shuttingDown = true;
+  }
+}
