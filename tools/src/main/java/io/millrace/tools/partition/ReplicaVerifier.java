@@ -28,7 +28,6 @@ public final class ReplicaVerifier {
   /** Ranges per comparison. A mismatching range is subdivided again. */
   private static final int RANGES = 64;
 
-  /** A broker reads up to 64 MiB per request. */
   private static final Duration DIGEST_TIMEOUT = Duration.ofSeconds(60);
 
   /** The result for one partition. An empty problem means that the replicas are equal. */

@@ -11,6 +11,8 @@ import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 
 /**
  * Computes digests of entry ranges, which {@code partition verify} compares across replicas.
@@ -18,42 +20,44 @@ import java.util.Arrays;
  */
 final class EntryDigests {
 
-  /** Limits the bytes read per request, to avoid a timeout. */
-  private static final long MAX_BYTES = 64L << 20;
+  /**
+   * A response ends after the range that exceeds this time, so that the request does not expire.
+   */
+  private static final long MAX_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
   private static final int DIGEST_BYTES = 16;
   private static final int FIELD_BYTES = 8 + 4 + 8 + 4 + 4;
 
   private EntryDigests() {}
 
-  static PartitionDigestsResponse of(ReadableLog log, PartitionDigestsRequest request)
-      throws IOException {
+  static PartitionDigestsResponse of(
+      ReadableLog log, PartitionDigestsRequest request, LongSupplier nanoClock) throws IOException {
     long rangeSize = Math.max(1, request.getEntriesEach());
     long index = Math.max(request.getFromIndex(), log.firstIndex());
     long end = Math.min(request.getNextIndex(), log.lastIndex() + 1);
     PartitionDigestsResponse.Builder response = PartitionDigestsResponse.newBuilder();
-    long bytes = 0;
-    while (index < end && bytes < MAX_BYTES) {
+    long start = nanoClock.getAsLong();
+    while (index < end) {
       long next = Math.min(end, (index / rangeSize + 1) * rangeSize);
-      Range range = digestRange(log, index, next);
-      if (range == null) {
+      EntriesDigest digest = digestRange(log, index, next);
+      if (digest == null) {
         break; // The range was deleted concurrently.
       }
-      response.addDigests(range.digest());
-      bytes += range.bytes();
+      response.addDigests(digest);
       index = next;
+      if (nanoClock.getAsLong() - start > MAX_NANOS) {
+        break;
+      }
     }
     return response.setNextIndex(index).build();
   }
 
-  private record Range(EntriesDigest digest, long bytes) {}
-
-  private static Range digestRange(ReadableLog log, long first, long next) throws IOException {
+  private static EntriesDigest digestRange(ReadableLog log, long first, long next)
+      throws IOException {
     MessageDigest sha = sha256();
     ByteBuffer fields = ByteBuffer.allocate(FIELD_BYTES);
     EntriesDigest.Builder digest =
         EntriesDigest.newBuilder().setFirstIndex(first).setNextIndex(next);
-    long bytes = 0;
     for (long index = first; index < next; index++) {
       ByteBuffer batch = log.read(index);
       if (batch == null) {
@@ -65,15 +69,13 @@ final class EntryDigests {
       fields.putLong(index).putInt(BatchHeader.partitionLeaderEpoch(batch, at)).putLong(offset);
       fields.putInt(batch.remaining()).putInt(BatchHeader.crc(batch, at));
       sha.update(fields.flip());
-      bytes += batch.remaining();
       if (index == first) {
         digest.setFirstOffset(offset);
       }
       digest.setNextOffset(RepairTarget.offsetAfter(batch.slice()));
     }
     byte[] hash = sha.digest();
-    return new Range(
-        digest.setDigest(ByteString.copyFrom(Arrays.copyOf(hash, DIGEST_BYTES))).build(), bytes);
+    return digest.setDigest(ByteString.copyFrom(Arrays.copyOf(hash, DIGEST_BYTES))).build();
   }
 
   private static MessageDigest sha256() {

@@ -213,7 +213,7 @@ public final class ReplicaSource {
       return null;
     }
     try {
-      return EntryDigests.of(source.log(), request);
+      return EntryDigests.of(source.log(), request, System::nanoTime);
     } catch (IOException | RuntimeException e) {
       source.onFailure().accept(e);
       throw e;

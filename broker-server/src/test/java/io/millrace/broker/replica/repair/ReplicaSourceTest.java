@@ -14,12 +14,14 @@ import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.ReplicaCheckpointRequest;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class ReplicaSourceTest {
@@ -34,14 +36,7 @@ class ReplicaSourceTest {
    */
   @Test
   void reportsLeadershipOnlyAfterWritingEntryOfOwnTerm() throws IOException {
-    try (PartitionLog log =
-        PartitionLog.open(
-            disk,
-            DIRECTORY,
-            new LogIdentity("cluster-1", new UUID(7, 8), 0),
-            new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
-            RecoveryHint.NONE,
-            LogListener.NONE)) {
+    try (PartitionLog log = openLog()) {
       log.append(List.of(entry(1, 4), entry(2, 4)));
       ReplicaSource source =
           new ReplicaSource(
@@ -58,17 +53,36 @@ class ReplicaSourceTest {
     }
   }
 
+  private PartitionLog openLog() throws IOException {
+    return PartitionLog.open(
+        disk,
+        DIRECTORY,
+        new LogIdentity("cluster-1", new UUID(7, 8), 0),
+        new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
+        RecoveryHint.NONE,
+        LogListener.NONE);
+  }
+
+  @Test
+  void slowBrokerReturnsDigestsInParts() throws IOException {
+    try (PartitionLog log = openLog()) {
+      log.append(List.of(entry(1, 4), entry(2, 4), entry(3, 4)));
+      var request = PartitionDigestsRequest.newBuilder().setFromIndex(1).setNextIndex(4).build();
+      var nanos = new AtomicLong();
+
+      var fast = EntryDigests.of(log, request, nanos::get);
+      var slow = EntryDigests.of(log, request, () -> nanos.addAndGet(1_000_000_000));
+
+      assertThat(fast.getNextIndex()).isEqualTo(4);
+      assertThat(slow.getNextIndex()).isEqualTo(2);
+      assertThat(slow.getDigestsList()).containsExactly(fast.getDigests(0));
+    }
+  }
+
   /** The transfer stays consistent even if a newer checkpoint is written meanwhile. */
   @Test
   void readsCheckpointOncePerTransfer() throws IOException {
-    try (PartitionLog log =
-        PartitionLog.open(
-            disk,
-            DIRECTORY,
-            new LogIdentity("cluster-1", new UUID(7, 8), 0),
-            new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
-            RecoveryHint.NONE,
-            LogListener.NONE)) {
+    try (PartitionLog log = openLog()) {
       log.append(List.of(entry(1, 4), entry(2, 4), entry(3, 4)));
       Checkpoint first = checkpoint(2, "x".repeat(1000));
       CheckpointStore store = CheckpointStore.open(disk, DIRECTORY);
