@@ -1,75 +1,74 @@
-# Three brokers, from this directory:
+# Three brokers. In this directory, run: docker compose up
 #
-#   docker compose build
-#   for i in 1 2 3; do docker compose run --rm format-$i; done     # once: creates the data directories
-#   docker compose up -d
-#   docker compose run --rm command topic list
+#                      from the host             from other containers
+#   Millrace clients   127.0.0.1:19801           broker-1:19801
+#   Kafka clients      127.0.0.1:20001           broker-1:20001
+#   Console, metrics   http://127.0.0.1:19901    http://broker-1:19901
 #
-# The first format creates the cluster secret in a volume that all brokers mount.
+# The ports of brokers 2 and 3 end in 2 and 3. To use the command line:
 #
-# Formatting is a manual step, because a broker that lost its volume must not return as an empty
-# voter. The brokers advertise their service names, so clients must run in the Compose network.
+#   docker compose exec broker-1 millrace cluster status
+name: millrace
+
+x-environment: &environment
+  MILLRACE_BOOTSTRAP: broker-1:19801,broker-2:19802,broker-3:19803
+  MILLRACE_JAVA_OPTIONS: -Xmx512m
+
 x-broker: &broker
-  image: millrace
+  build:
+    context: ..
+    dockerfile: docker/Dockerfile
   restart: unless-stopped
   # Allows time for leadership transfers.
   stop_grace_period: 30s
-
-x-format: &format
-  image: millrace
-  profiles: [format]
-  command: [broker, format, --config, /etc/millrace/broker.properties, --cluster-id, compose]
+  logging:
+    driver: local # Rotates, unlike the default.
+  healthcheck:
+    test: check-health 127.0.0.1 1990$$BROKER_ID
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
 
 services:
   broker-1:
     <<: *broker
-    build:
-      context: ..
-      dockerfile: docker/Dockerfile
+    environment:
+      <<: *environment
+      BROKER_ID: 1
+    ports:
+      - 127.0.0.1:19801:19800
+      - 127.0.0.1:19901:19901
+      - 127.0.0.1:20001:20000
     volumes:
-      - data-1:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-1.properties:/etc/millrace/broker.properties:ro
+      - data-1:/var/lib/millrace/data
+      - shared:/var/lib/millrace/shared
   broker-2:
     <<: *broker
+    environment:
+      <<: *environment
+      BROKER_ID: 2
+    ports:
+      - 127.0.0.1:19802:19800
+      - 127.0.0.1:19902:19902
+      - 127.0.0.1:20002:20000
     volumes:
-      - data-2:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-2.properties:/etc/millrace/broker.properties:ro
+      - data-2:/var/lib/millrace/data
+      - shared:/var/lib/millrace/shared
   broker-3:
     <<: *broker
-    volumes:
-      - data-3:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-3.properties:/etc/millrace/broker.properties:ro
-
-  format-1:
-    <<: *format
-    volumes:
-      - data-1:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-1.properties:/etc/millrace/broker.properties:ro
-  format-2:
-    <<: *format
-    volumes:
-      - data-2:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-2.properties:/etc/millrace/broker.properties:ro
-  format-3:
-    <<: *format
-    volumes:
-      - data-3:/var/lib/millrace
-      - secret:/var/lib/millrace-secret
-      - ./broker-3.properties:/etc/millrace/broker.properties:ro
-
-  command:
-    image: millrace
-    profiles: [command]
     environment:
-      MILLRACE_BOOTSTRAP: broker-1:19801,broker-2:19801,broker-3:19801
+      <<: *environment
+      BROKER_ID: 3
+    ports:
+      - 127.0.0.1:19803:19800
+      - 127.0.0.1:19903:19903
+      - 127.0.0.1:20003:20000
+    volumes:
+      - data-3:/var/lib/millrace/data
+      - shared:/var/lib/millrace/shared
 
 volumes:
   data-1:
   data-2:
   data-3:
-  secret:
+  shared:

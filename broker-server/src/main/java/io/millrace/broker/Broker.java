@@ -126,6 +126,10 @@ public final class Broker implements AutoCloseable {
     if (configured.port() == 0) {
       advertised = InetSocketAddress.createUnresolved(configured.host(), bound.getPort());
     }
+    HostPort forwarded = context.config.get(BrokerConfig.FORWARDED_LISTEN);
+    if (forwarded != null) {
+      api.server.startForwarded(forwarded.resolve());
+    }
     raft.start();
     cluster.start();
     partitions.start();

@@ -29,11 +29,14 @@ import java.io.PrintWriter;
 import java.lang.reflect.Constructor;
 import java.time.Duration;
 import java.util.Objects;
+import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.IFactory;
 import picocli.CommandLine.IVersionProvider;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ScopeType;
+import picocli.CommandLine.Spec;
 
 /** The root of the command tree and the entry point of {@code bin/millrace}. */
 @Command(
@@ -52,7 +55,14 @@ import picocli.CommandLine.ScopeType;
 public final class MillraceCommand {
   private static final String LOGGING_PROPERTY = "logback.configurationFile";
 
+  @Spec private CommandSpec spec;
+
   private MillraceCommand() {}
+
+  @Command(name = "completion", description = "Print the completion script for Bash and Zsh.")
+  void completion() {
+    spec.commandLine().getOut().println(AutoComplete.bash("millrace", spec.commandLine()));
+  }
 
   public static void main(String[] args) {
     boolean broker = args.length > 1 && args[0].equals("broker") && args[1].equals("start");

@@ -112,7 +112,7 @@ class CommandLineTest {
         Arguments.of("bench partitions --idle 0", "--idle must be at least 1s"),
         Arguments.of("bench", "Missing required subcommand"),
         Arguments.of("topic", "Missing required subcommand"),
-        Arguments.of("topic alter t", "Nothing to change. Specify --retention-time"),
+        Arguments.of("topic alter t", "Nothing to change. Specify --partitions"),
         Arguments.of("topic delete-records t --before 5", "--before 5 needs --partition"),
         Arguments.of(
             "topic delete-records t --partition 0 --before -5", "--before -5 must not be negative"),

@@ -9,6 +9,9 @@ public interface Connection {
   /** Returns the remote address, for messages. */
   String remote();
 
+  /** Returns whether the connection arrived at {@code forwarded.listen}. */
+  boolean isForwarded();
+
   Role role();
 
   /** Returns the remote broker's id, or 0 unless the role is PEER. */

@@ -67,7 +67,11 @@ public record MetadataApis(
       responder.fail(ErrorCode.NOT_READY, "The broker has not reached the metadata leader yet");
       return;
     }
-    responder.respond(metadata.describe(header));
+    var response = metadata.describe(header).toBuilder();
+    if (request.connection().isForwarded()) {
+      response.getBrokersBuilderList().forEach(broker -> broker.setHost("127.0.0.1"));
+    }
+    responder.respond(response.build());
   }
 
   private void initProducerId(RequestContext request, Responder responder) {

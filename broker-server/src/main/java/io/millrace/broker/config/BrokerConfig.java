@@ -19,12 +19,15 @@ import java.util.SortedMap;
 import java.util.StringJoiner;
 import java.util.TreeSet;
 import java.util.function.Function;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** The validated settings of one broker. Immutable. */
 public final class BrokerConfig {
 
   public static final int MAX_BROKER_ID = 65_535;
 
+  private static final Pattern VARIABLE = Pattern.compile("\\$\\{(\\w+)}");
   private static final int KIB = 1024;
   private static final int MIB = 1024 * KIB;
 
@@ -59,6 +62,14 @@ public final class BrokerConfig {
           HostPort::parse,
           config -> config.get(LISTEN),
           "The host:port that clients and other brokers connect to. Default: listen.");
+
+  public static final ConfigKey<HostPort> FORWARDED_LISTEN =
+      define(
+          "forwarded.listen",
+          HostPort::parse,
+          config -> null,
+          "A second host:port, for clients behind a port forward such as Docker's. They are told"
+              + " to reach each broker at 127.0.0.1 and its advertised port. Default: disabled.");
 
   public static final ConfigKey<HostPort> HTTP_LISTEN =
       define(
@@ -321,7 +332,8 @@ public final class BrokerConfig {
   }
 
   /**
-   * Reads a UTF-8 properties file.
+   * Reads a UTF-8 properties file. In a value, <code>${NAME}</code> stands for an environment
+   * variable.
    *
    * @throws ConfigException if the file is unreadable or a setting is invalid
    */
@@ -329,6 +341,7 @@ public final class BrokerConfig {
     try (BufferedReader reader = Files.newBufferedReader(file)) {
       Properties properties = new Properties();
       properties.load(reader);
+      properties.replaceAll((key, value) -> substitute((String) value, System.getenv()));
       return of(properties, Runtime.getRuntime().maxMemory());
     } catch (NoSuchFileException e) {
       throw new ConfigException("Configuration file " + file + " does not exist", e);
@@ -337,6 +350,21 @@ public final class BrokerConfig {
     } catch (ConfigException e) {
       throw new ConfigException(file + ": " + e.getMessage(), e);
     }
+  }
+
+  static String substitute(String value, Map<String, String> environment) {
+    return VARIABLE
+        .matcher(value)
+        .replaceAll(
+            match -> {
+              String replacement = environment.get(match.group(1));
+              if (replacement == null) {
+                throw new ConfigException(
+                    "The environment variable %s is not set. Set it, or replace %s in the file"
+                        .formatted(match.group(1), match.group()));
+              }
+              return Matcher.quoteReplacement(replacement);
+            });
   }
 
   /**

@@ -88,6 +88,11 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   @Override
+  public boolean isForwarded() {
+    return Boolean.TRUE.equals(channel.attr(NettyServer.FORWARDED).get());
+  }
+
+  @Override
   public Role role() {
     return role;
   }

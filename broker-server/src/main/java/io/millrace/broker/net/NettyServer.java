@@ -20,12 +20,14 @@ import io.netty.channel.socket.SocketChannel;
 import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.netty.handler.flow.FlowControlHandler;
+import io.netty.util.AttributeKey;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import jdk.net.ExtendedSocketOptions;
@@ -57,6 +59,8 @@ public final class NettyServer implements AutoCloseable {
   private static final ChannelOption<Integer> KEEP_COUNT =
       NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPCOUNT);
 
+  static final AttributeKey<Boolean> FORWARDED = AttributeKey.valueOf("forwarded");
+
   /** Headroom above max.connections, for brokers and for sending clients an error. */
   private static final int SURPLUS_CONNECTIONS = 64;
 
@@ -73,8 +77,8 @@ public final class NettyServer implements AutoCloseable {
   private final EventLoopGroup clientLoops;
   private final EventLoopGroup peerLoops;
   private final Set<NettyConnection> connections = ConcurrentHashMap.newKeySet();
+  private final List<Channel> listening = new CopyOnWriteArrayList<>();
   private volatile boolean shuttingDown;
-  private volatile Channel listening;
 
   /**
    * Creates a server that does not listen yet.
@@ -115,6 +119,22 @@ public final class NettyServer implements AutoCloseable {
 
   /** Starts listening and returns the bound address. */
   public InetSocketAddress start(InetSocketAddress address) throws IOException {
+    int sweepMillis =
+        Math.max(
+            10,
+            Math.min(
+                MAX_SWEEP_MILLIS, Math.min(config.handshakeMillis(), config.stallMillis()) / 4));
+    acceptLoop.scheduleWithFixedDelay(
+        this::checkTimeouts, sweepMillis, sweepMillis, TimeUnit.MILLISECONDS);
+    return bind(address, false);
+  }
+
+  /** Also listens for clients that connect through a port forward. */
+  public void startForwarded(InetSocketAddress address) throws IOException {
+    bind(address, true);
+  }
+
+  private InetSocketAddress bind(InetSocketAddress address, boolean forwarded) throws IOException {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(acceptLoop, clientLoops)
@@ -127,6 +147,7 @@ public final class NettyServer implements AutoCloseable {
             .childOption(
                 ChannelOption.RECVBUF_ALLOCATOR,
                 new AdaptiveRecvByteBufAllocator(256, FIRST_READ_BYTES, MAX_READ_BYTES))
+            .childAttr(FORWARDED, forwarded)
             .childHandler(new Initializer());
     ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
     if (!bound.isSuccess()) {
@@ -140,14 +161,7 @@ public final class NettyServer implements AutoCloseable {
               + ". Free the port or change the listen setting",
           bound.cause());
     }
-    listening = bound.channel();
-    int sweepMillis =
-        Math.max(
-            10,
-            Math.min(
-                MAX_SWEEP_MILLIS, Math.min(config.handshakeMillis(), config.stallMillis()) / 4));
-    acceptLoop.scheduleWithFixedDelay(
-        this::checkTimeouts, sweepMillis, sweepMillis, TimeUnit.MILLISECONDS);
+    listening.add(bound.channel());
     return (InetSocketAddress) bound.channel().localAddress();
   }
 
@@ -199,8 +213,8 @@ public final class NettyServer implements AutoCloseable {
   @Override
   public void close() {
     shuttingDown = true;
-    if (listening != null) {
-      listening.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+    for (Channel channel : listening) {
+      channel.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
     }
     connections.forEach(connection -> connection.close(CloseReason.SHUTDOWN));
     List<EventLoopGroup> groups = List.of(acceptLoop, clientLoops, peerLoops);

@@ -23,6 +23,11 @@ final class FakeConnection implements Connection {
   }
 
   @Override
+  public boolean isForwarded() {
+    return false;
+  }
+
+  @Override
   public Role role() {
     return role;
   }

@@ -7,6 +7,7 @@ import io.millrace.broker.raft.RaftSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Map;
 import java.util.Properties;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -33,6 +34,16 @@ class BrokerConfigTest {
     Properties properties = valid();
     properties.setProperty(key, value);
     return BrokerConfig.of(properties, HEAP);
+  }
+
+  @Test
+  void substitutesEnvironmentVariables() {
+    var environment = Map.of("ID", "2", "DIR", "a$1\\b");
+
+    assertThat(BrokerConfig.substitute("${DIR}/$ID-${ID}", environment)).isEqualTo("a$1\\b/$ID-2");
+    assertThatThrownBy(() -> BrokerConfig.substitute("${HOST}:1", environment))
+        .isInstanceOf(ConfigException.class)
+        .hasMessageContaining("variable HOST is not set");
   }
 
   @Test

@@ -15,8 +15,8 @@ import java.util.Map;
  *     broker.properties      generated at each start
  *     pid                    process id and process start time
  *     data/                  data directory
- *     log/broker.log         standard output
- *     log/broker.err         standard error since the last start
+ *     log/broker.log         rotated at 20 MB
+ *     log/broker.out         standard output and error since the last start
  * </pre>
  */
 public record ClusterHome(Path directory) {

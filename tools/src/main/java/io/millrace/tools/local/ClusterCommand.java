@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -59,11 +60,15 @@ public final class ClusterCommand {
 
   @Command(name = "down", description = "Stop all brokers, and kill any that exceed the timeout.")
   void down(@Mixin StopTimeout timeout) throws IOException, InterruptedException {
-    List<Integer> killed = cluster().down(timeout.value);
+    stopAll(timeout.value);
+  }
+
+  private void stopAll(Duration timeout) throws IOException, InterruptedException {
+    List<Integer> killed = cluster().down(timeout);
     if (!killed.isEmpty()) {
       throw new CommandException(
           "the cluster is down, but %s had to be killed after %s",
-          Formats.brokers(killed), Formats.duration(timeout.value));
+          Formats.brokers(killed), Formats.duration(timeout));
     }
     context.progress().step("the cluster is down");
   }
@@ -79,6 +84,25 @@ public final class ClusterCommand {
       throws IOException, InterruptedException {
     cluster().broker(broker.id).stop(timeout.value);
     report(broker.id, "stopped", "start");
+  }
+
+  @Command(name = "restart", description = "Restart all brokers, for example after an upgrade.")
+  void restart(
+      @Option(
+              names = "--rolling",
+              description =
+                  "Stay available: stop one broker at a time, and only while all are in sync.")
+          boolean rolling,
+      @Mixin StartTimeout timeout)
+      throws IOException, InterruptedException {
+    LocalCluster cluster = cluster();
+    if (rolling) {
+      cluster.rollingRestart(timeout.value, context.progress());
+    } else {
+      stopAll(timeout.value);
+      cluster.up(null, timeout.value, context.progress());
+    }
+    context.output().fields(Map.of("restarted", cluster.file().ids()));
   }
 
   @Command(name = "kill", description = "Kill a broker with SIGKILL to simulate a crash.")

@@ -318,6 +318,25 @@ public final class LocalCluster {
     ClusterProbe.await(this, timeout, ClusterHealth::problems);
   }
 
+  /** Restarts one broker at a time. The timeout applies to each step. */
+  void rollingRestart(Duration timeout, Progress progress)
+      throws IOException, InterruptedException {
+    if (file.brokers().size() < DEFAULT_BROKERS) {
+      throw new CommandException(
+          "a rolling restart needs 3 brokers to keep a majority, but there are %d; omit --rolling",
+          file.brokers().size());
+    }
+    requireAllRunning(DEFAULT_BROKERS);
+    awaitInSync(timeout);
+    for (int id : file.ids()) {
+      progress.step("restarting broker %d", id);
+      broker(id).stop(timeout);
+      startProcesses(List.of(id), file.javaOptions(), timeout, progress);
+      awaitInSync(timeout);
+      progress.step("all replicas are in sync");
+    }
+  }
+
   /** Stops all brokers. Returns the ids of those that missed the timeout and were killed. */
   public List<Integer> down(Duration timeout) throws IOException, InterruptedException {
     for (int id : file.ids()) {

@@ -48,13 +48,16 @@ class BrokerProcessTest {
 
     assertThat(broker.state()).isEqualTo(ProcessState.RUNNING);
     assertThat(ProcessHandle.of(broker.pid())).isPresent();
-    assertThat(home.logFile(2)).content().startsWith("starting\nREADY broker=2");
+    assertThat(home.logFile(2).resolveSibling("broker.out"))
+        .content()
+        .startsWith("starting\nREADY broker=2");
   }
 
   @Test
   void ignoresReadyLineOfEarlierStart() throws IOException, InterruptedException {
     Files.createDirectories(home.logFile(2).getParent());
-    Files.writeString(home.logFile(2), "READY broker=2 listen=127.0.0.1:19999\n");
+    Files.writeString(
+        home.logFile(2).resolveSibling("broker.out"), "READY broker=2 listen=127.0.0.1:19999\n");
 
     start("sleep 60");
 

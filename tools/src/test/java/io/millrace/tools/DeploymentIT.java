@@ -1,0 +1,160 @@
+package io.millrace.tools;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.LocalDisk;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs the release archive and the container scripts. Only their addresses are changed. */
+@Timeout(300)
+@EnabledOnOs(OS.LINUX)
+class DeploymentIT {
+  private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
+  private static final Duration PATIENCE = Duration.ofSeconds(90);
+
+  @TempDir private Path directory;
+  private final List<Process> processes = new ArrayList<>();
+
+  /** The shipped ports consist of a prefix and the broker id. */
+  private final int prefix = FreePorts.find(14) / 10 + 1;
+
+  private final String changePorts =
+      "s/:1980/:%d/g;t;s/:1990/:%d/;t;s/:2000/:%d/".formatted(prefix, prefix + 10, prefix + 20);
+
+  @AfterEach
+  void killProcesses() throws InterruptedException {
+    for (Process process : processes) {
+      List<ProcessHandle> descendants = process.descendants().toList();
+      descendants.forEach(ProcessHandle::destroyForcibly);
+      process.destroyForcibly().waitFor();
+    }
+  }
+
+  @Test
+  void documentedCommandsLeadFromTheArchiveToAReplicatedRecord() throws Exception {
+    String page = Files.readString(ROOT.resolve("docs/start/machines.md"));
+    var commands = new ArrayList<>(page.split("```(sh)?\n")[1].lines().toList());
+    assertThat(commands).hasSizeLessThanOrEqualTo(10);
+    commands.replaceAll(command -> command.replace(":1980", ":" + prefix));
+    commands.add(1, "sed -i '" + changePorts + "' b?/conf/broker.properties");
+
+    // The shell stays alive even after a failure, so that its brokers can be found and killed.
+    start(
+        """
+        trap 'echo $? >status; wait' EXIT
+        ln -s "$ROOT"/tools/target/millrace-*.tar.gz .
+        unset MILLRACE_APP
+        export MILLRACE_LOG_FILE_SIZE=1KB
+        %s
+        PATH=$PWD/b1/bin:$PATH
+        source b1/conf/completion.bash
+        complete -p millrace
+        """
+            .formatted(String.join("\n", commands)));
+
+    Path status = directory.resolve("status");
+    await().atMost(PATIENCE.multipliedBy(2)).until(() -> status.toFile().length() > 0);
+    assertThat(status).as(output()).hasContent("0");
+    assertThat(cli("127.0.0.1", 2, "consume orders --from earliest --max 1")).contains("hello");
+    assertThat(directory.resolve("b1/broker.log.1")).isNotEmptyFile();
+  }
+
+  /** Container N is the address 127.0.1.N, and its forwarded ports are bound where Docker would. */
+  @Test
+  @Tag("faults")
+  void containersSurviveARestartAndALostVolume() throws Exception {
+    run(
+        """
+        mkdir -p shared {1,2,3}/data
+        for n in 1 2 3; do ln -s ../shared $n; done
+        sed -E '/forwarded/s/0.0.0.0:(....)0/127.0.0.1:\\1${BROKER_ID}/
+          s/0\\.0\\.0\\.0/broker-${BROKER_ID}/; s/broker-/127.0.1./g' "$ROOT"/docker/broker.properties |
+          sed '%s' >broker.properties
+        """
+            .formatted(changePorts));
+    List<Process> containers = List.of(container(1), container(2), container(3));
+    awaitHealthy();
+    cli("127.0.0.1", 1, "topic create orders --partitions 3 --replicas 3");
+    cli("127.0.1.2", 2, "produce orders <<<hello");
+    assertThat(cli("127.0.0.1", 1, "cluster status")).doesNotContain("127.0.1.");
+    assertThat(cli("127.0.1.1", 1, "cluster status")).doesNotContain("127.0.0.1");
+
+    for (Process container : containers) {
+      container.destroy();
+      container.waitFor();
+    }
+    run("rm -r 3/data/*");
+    container(1);
+    Process empty = container(3);
+    await().atMost(PATIENCE).until(() -> output().split("READY broker=").length > 5);
+    await("no quorum without broker 2")
+        .during(Duration.ofSeconds(10))
+        .atMost(PATIENCE)
+        .until(() -> !isReady(1));
+
+    container(2);
+    awaitHealthy();
+    cli("127.0.0.1", 3, "partition verify orders");
+    assertThat(cli("127.0.0.1", 3, "consume orders --from earliest --max 1")).contains("hello");
+    empty.destroyForcibly().waitFor();
+    try (var data = DataDirectory.open(new LocalDisk(), directory.resolve("3/data"), 3, "")) {
+      assertThat(data.joins()).isTrue();
+    }
+  }
+
+  private Process container(int id) throws IOException {
+    return start("cd %d; BROKER_ID=%<d exec start-broker ../broker.properties".formatted(id));
+  }
+
+  private boolean isReady(int id) throws IOException, InterruptedException {
+    return start("check-health 127.0.1.%d %d%d".formatted(id, prefix + 10, id)).waitFor() == 0;
+  }
+
+  private void awaitHealthy() {
+    await().atMost(PATIENCE).until(() -> isReady(1) && isReady(2) && isReady(3));
+    await().atMost(PATIENCE).untilAsserted(() -> cli("127.0.0.1", 1, "cluster status"));
+  }
+
+  private String cli(String host, int id, String command) throws IOException, InterruptedException {
+    run("millrace %s --bootstrap %s:%d%d >result".formatted(command, host, prefix, id));
+    return Files.readString(directory.resolve("result"));
+  }
+
+  private void run(String script) throws IOException, InterruptedException {
+    assertThat(start(script).waitFor()).as("%s%n%s", script, output()).isZero();
+  }
+
+  private Process start(String script) throws IOException {
+    var builder =
+        new ProcessBuilder("bash", "-ec", script)
+            .directory(directory.toFile())
+            .redirectErrorStream(true)
+            .redirectOutput(ProcessBuilder.Redirect.appendTo(directory.resolve("output").toFile()));
+    var environment = builder.environment();
+    environment.put("ROOT", ROOT.toString());
+    environment.put("PATH", ROOT + "/bin:" + ROOT + "/docker:" + System.getenv("PATH"));
+    environment.put("MILLRACE_APP", ROOT + "/tools/target/lib");
+    environment.put("MILLRACE_JAVA_OPTIONS", "-Xmx256m -XX:TieredStopAtLevel=1");
+    Process process = builder.start();
+    processes.add(process);
+    return process;
+  }
+
+  private String output() throws IOException {
+    return Files.readString(directory.resolve("output"));
+  }
+}
