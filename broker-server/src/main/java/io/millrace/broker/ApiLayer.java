@@ -41,6 +41,8 @@ final class ApiLayer {
 
   final StatusReport status;
   final NettyServer server;
+  final DecompressionQueue decompression;
+  final MetadataApis metadataApis;
 
   private final Routes routes = new Routes();
   private final BrokerContext context;
@@ -76,6 +78,16 @@ final class ApiLayer {
             raft.peers::notUp,
             partitions.raftGroups::progress,
             server::gauges);
+    ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
+    decompression = new DecompressionQueue(context.decompressionPool, queued);
+    var producerIds = new ProducerIds(context.self.id(), cluster.metadata);
+    metadataApis =
+        new MetadataApis(
+            cluster.metadata,
+            cluster.registrar::isCaughtUp,
+            producerIds,
+            context.diskSpace,
+            LIMITS);
     addDataRoutes();
     addClusterRoutes();
     addAdminRoutes();
@@ -83,8 +95,6 @@ final class ApiLayer {
 
   private void addDataRoutes() {
     PartitionLookup local = partitions.local;
-    ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
-    DecompressionQueue decompression = new DecompressionQueue(context.decompressionPool, queued);
     routes.add(ApiKind.PRODUCE, new ProduceHandler(local, decompression, context.timer, LIMITS));
     routes.add(ApiKind.FETCH, new FetchHandler(partitions.fetches, local));
     routes.add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(local, context.readPool, LIMITS));
@@ -104,8 +114,7 @@ final class ApiLayer {
             raft::authorizePeer,
             new DeduplicatingErrorLog(LoggerFactory.getLogger(HandshakeApis.class)))
         .register(routes);
-    new MetadataApis(metadata, caughtUp, new ProducerIds(id, metadata), context.diskSpace, LIMITS)
-        .register(routes);
+    metadataApis.register(routes);
     new GroupApis(
             id,
             cluster.groups,

@@ -142,7 +142,9 @@ public final class Broker implements AutoCloseable {
             advertised.getHostString(),
             advertised.getPort(),
             VERSION,
-            MetadataState.MAX_FEATURE_LEVEL));
+            MetadataState.MAX_FEATURE_LEVEL,
+            false,
+            kafkaAddress()));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
   }
@@ -208,6 +210,15 @@ public final class Broker implements AutoCloseable {
   /** Returns the bound address of an optional {@link Listener}, or null if it is disabled. */
   public InetSocketAddress address(ConfigKey<HostPort> setting) {
     return listenerAddresses.get(setting);
+  }
+
+  /** Returns the address advertised to Kafka clients, or null without a Kafka listener. */
+  public HostPort kafkaAddress() {
+    InetSocketAddress bound = address(BrokerConfig.KAFKA_LISTEN);
+    HostPort configured = context.config.get(BrokerConfig.KAFKA_ADVERTISED);
+    return bound != null && configured.port() == 0
+        ? new HostPort(configured.host(), bound.getPort())
+        : configured;
   }
 
   public NetworkFaults faults() {

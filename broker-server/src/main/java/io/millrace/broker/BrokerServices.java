@@ -1,12 +1,21 @@
 package io.millrace.broker;
 
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import io.millrace.broker.api.DecompressionQueue;
+import io.millrace.broker.api.MetadataApis;
+import io.millrace.broker.cluster.BrokerLiveness;
+import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.monitor.Readiness;
+import io.millrace.broker.net.NettyServer;
+import io.millrace.broker.partition.FetchCoordinator;
+import io.millrace.broker.partition.PartitionLookup;
+import io.netty.util.Timer;
+import java.util.concurrent.Executor;
 
 /** The parts of a running broker that a {@link Listener} may use. Thread-safe. */
 public final class BrokerServices {
@@ -60,5 +69,48 @@ public final class BrokerServices {
 
   public MetadataService metadata() {
     return cluster.metadata;
+  }
+
+  public NettyServer server() {
+    return api.server;
+  }
+
+  public DecompressionQueue appends() {
+    return api.decompression;
+  }
+
+  public MetadataApis metadataApis() {
+    return api.metadataApis;
+  }
+
+  public FetchCoordinator fetches() {
+    return partitions.fetches;
+  }
+
+  public PartitionLookup partitions() {
+    return partitions.local;
+  }
+
+  public LeaderDirectory leaders() {
+    return cluster.leaders;
+  }
+
+  public BrokerLiveness liveness() {
+    return raft.peers;
+  }
+
+  /** Returns whether the local metadata has caught up with the leader since startup. */
+  public boolean isCaughtUp() {
+    return cluster.registrar.isCaughtUp();
+  }
+
+  /** Returns a coarse timer for request deadlines. */
+  public Timer timer() {
+    return context.timer;
+  }
+
+  /** Returns the threads that read logs for clients. */
+  public Executor readPool() {
+    return context.readPool;
   }
 }

@@ -106,6 +106,11 @@ public final class EmbeddedCluster implements AutoCloseable {
       return perBrokerSetting(key, id -> value);
     }
 
+    /** Also serves Kafka clients, at {@link EmbeddedCluster#kafkaBootstrapServers}. */
+    public Builder kafka() {
+      return setting("kafka.listen", HOST + ":0");
+    }
+
     /** Sets a key by broker id, each time the broker starts. A null value keeps the default. */
     Builder perBrokerSetting(String key, IntFunction<?> values) {
       settings.put(key, values);
@@ -324,6 +329,20 @@ public final class EmbeddedCluster implements AutoCloseable {
   /** Returns {@link #bootstrap} as a comma-separated value for {@code bootstrap.servers}. */
   public String bootstrapServers() {
     return String.join(",", bootstrap());
+  }
+
+  /**
+   * Returns {@code bootstrap.servers} for Kafka clients.
+   *
+   * @throws IllegalStateException if the cluster was built without {@link Builder#kafka}
+   */
+  public String kafkaBootstrapServers() {
+    if (!overrides.containsKey("kafka.listen")) {
+      throw new IllegalStateException(
+          "the Kafka listener is disabled; call kafka() on the builder");
+    }
+    return String.join(
+        ",", brokers.values().stream().map(b -> b.kafkaAddress().toString()).toList());
   }
 
   /** Returns the {@code host:port} address of a running broker. */

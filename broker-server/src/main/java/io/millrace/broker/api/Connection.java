@@ -9,7 +9,7 @@ public interface Connection {
   /** Returns the remote address, for messages. */
   String remote();
 
-  /** Returns whether the connection arrived at {@code forwarded.listen}. */
+  /** Returns whether the connection arrived at an address for port forwards. */
   boolean isForwarded();
 
   Role role();

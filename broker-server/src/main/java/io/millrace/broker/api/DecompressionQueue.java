@@ -1,6 +1,11 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.partition.AppendOptions;
+import io.millrace.broker.partition.AppendResult;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -9,6 +14,7 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Consumer;
 
 /**
  * Moves the appends of compressed batches off the event loop, because validating one can take tens
@@ -35,6 +41,19 @@ public final class DecompressionQueue {
   public DecompressionQueue(Executor pool, ByteBudget budget) {
     this.pool = pool;
     this.budget = budget;
+  }
+
+  /** Passes a batch to {@link Partition#append}. Every listener appends through this method. */
+  public void append(
+      Connection connection,
+      Partition partition,
+      ByteBuffer batch,
+      AppendOptions options,
+      Consumer<AppendResult> done) {
+    if (!submit(connection, batch, () -> partition.append(batch, options, done))) {
+      String message = "too many compressed batches are waiting for validation; retry later";
+      done.accept(AppendResult.failed(new PartitionError(ErrorCode.THROTTLED, message)));
+    }
   }
 
   /** Runs or queues an append. Returns false if the queue is full. Called on the event loop. */

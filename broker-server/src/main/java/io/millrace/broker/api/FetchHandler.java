@@ -23,11 +23,11 @@ import java.util.function.BiConsumer;
 public final class FetchHandler implements RequestHandler {
 
   private static final int MAX_PARTITIONS = 4096;
-  private static final int MAX_BYTES = 16 << 20;
-  private static final int MAX_WAIT_MILLIS = 60_000;
+  public static final int MAX_BYTES = 16 << 20;
+  public static final int MAX_WAIT_MILLIS = 60_000;
 
   /** How long a throttled client should wait before it retries. */
-  private static final int THROTTLE_MILLIS = 100;
+  public static final int THROTTLE_MILLIS = 100;
 
   private final FetchCoordinator fetches;
   private final PartitionLookup partitions;

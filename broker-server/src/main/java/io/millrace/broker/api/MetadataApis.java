@@ -17,6 +17,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.CreateTopicRequest;
+import io.millrace.protocol.message.CreateTopicResponse;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DecommissionResponse;
 import io.millrace.protocol.message.DeleteTopicRequest;
@@ -87,7 +88,11 @@ public record MetadataApis(
   }
 
   private void createTopic(RequestContext request, Responder responder) {
-    CreateTopicRequest header = request.header(CreateTopicRequest.parser());
+    responder.respondWhenDone(createTopic(request.header(CreateTopicRequest.parser())));
+  }
+
+  /** Creates a topic, or throws {@link RequestRejectedException} if disk space is low. */
+  public CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest header) {
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
       throw new RequestRejectedException(
           ErrorCode.DISK_FULL,
@@ -96,7 +101,7 @@ public record MetadataApis(
           diskSpace.freeBytes(),
           diskSpace.limits().lowBytes());
     }
-    responder.respondWhenDone(metadata.createTopic(header));
+    return metadata.createTopic(header);
   }
 
   private void alterTopic(RequestContext request, Responder responder) {

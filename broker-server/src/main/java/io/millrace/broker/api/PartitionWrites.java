@@ -24,7 +24,7 @@ import java.util.function.Function;
  *
  * @param <R> the per-partition result
  */
-final class PartitionWrites<R> {
+public final class PartitionWrites<R> {
 
   private record Write<R>(CompletableFuture<R> result, Function<ErrorInfo, R> errorResult) {}
 
@@ -33,7 +33,7 @@ final class PartitionWrites<R> {
   private final long timeoutMillis;
   private final List<Write<R>> writes = new ArrayList<>();
 
-  PartitionWrites(
+  public PartitionWrites(
       PartitionLookup partitions,
       Timer timer,
       io.millrace.protocol.message.RequestContext context) {
@@ -49,7 +49,7 @@ final class PartitionWrites<R> {
    * @param operation receives the partition and a callback for its result
    * @param errorResult builds the result if the partition is missing or the write times out
    */
-  void start(
+  public void start(
       ByteString topicId,
       int number,
       BiConsumer<Partition, Consumer<R>> operation,
@@ -66,13 +66,16 @@ final class PartitionWrites<R> {
 
   /** Responds when every write has a result. The results are in request order. */
   void respond(Responder responder, Function<List<R>, Message> toResponse) {
+    responder.respondWhenDone(results().thenApply(toResponse));
+  }
+
+  /** Starts the deadline and returns the results. Call it once, after starting all writes. */
+  public CompletableFuture<List<R>> results() {
     Timeout timeout = timer.newTimeout(expired -> expire(), timeoutMillis, TimeUnit.MILLISECONDS);
-    responder.respondWhenDone(
-        CompletableFuture.allOf(
-                writes.stream().map(Write::result).toArray(CompletableFuture<?>[]::new))
-            .thenRun(timeout::cancel)
-            .thenApply(done -> writes.stream().map(write -> write.result().join()).toList())
-            .thenApply(toResponse));
+    return CompletableFuture.allOf(
+            writes.stream().map(Write::result).toArray(CompletableFuture<?>[]::new))
+        .thenRun(timeout::cancel)
+        .thenApply(done -> writes.stream().map(write -> write.result().join()).toList());
   }
 
   private void expire() {

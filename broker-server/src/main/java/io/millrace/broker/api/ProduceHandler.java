@@ -104,14 +104,12 @@ public final class ProduceHandler implements RequestHandler {
       done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
       return;
     }
-    Runnable append =
-        () ->
-            partition.append(
-                bytes, toOptions(batch), result -> done.accept(toResult(partition, result)));
-    if (!decompression.submit(connection, bytes, append)) {
-      String message = "too many compressed batches are waiting for validation; retry later";
-      done.accept(error(Errors.info(ErrorCode.THROTTLED, message)));
-    }
+    decompression.append(
+        connection,
+        partition,
+        bytes,
+        toOptions(batch),
+        result -> done.accept(toResult(partition, result)));
   }
 
   private static ProduceResponse toResponse(List<ProduceResult> results) {

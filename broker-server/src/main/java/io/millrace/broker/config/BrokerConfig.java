@@ -100,6 +100,15 @@ public final class BrokerConfig {
           config -> config.get(KAFKA_LISTEN),
           "The host:port that Kafka clients connect to. Default: kafka.listen.");
 
+public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN = define("kafka.forwarded.listen", HostPort::parse, config -> null, "Like forwarded.listen, for Kafka clients. Default: disabled.");
+
+  public static final ConfigKey<Boolean> KAFKA_AUTO_CREATE_TOPICS =
+      define(
+          "kafka.auto.create.topics",
+          ConfigKey::parseBoolean,
+          config -> true,
+          "Lets Kafka clients create a topic with default settings by using it. Default: true.");
+
   public static final ConfigKey<Path> DATA_DIR =
       define(
           "data.dir",
@@ -428,6 +437,12 @@ public final class BrokerConfig {
     boolean fixedPort = get(LISTEN).port() != 0;
     if (advertised.isWildcard() || (fixedPort && advertised.port() == 0)) {
       throw invalid(ADVERTISED, "must be a host and port that clients and brokers can connect to");
+    }
+    if (get(KAFKA_LISTEN) == null && (get(KAFKA_ADVERTISED) != null || get(KAFKA_FORWARDED_LISTEN) != null)) {
+      throw missing(KAFKA_LISTEN);
+    }
+    if (get(KAFKA_ADVERTISED) != null && get(KAFKA_ADVERTISED).isWildcard()) {
+      throw invalid(KAFKA_ADVERTISED, "must be a host and port that Kafka clients can connect to");
     }
     if (fixedPort && get(CLUSTER_BROKERS).isEmpty()) {
       throw missing(CLUSTER_BROKERS);

@@ -14,7 +14,7 @@ public enum CloseReason {
   UNAUTHENTICATED,
   /** A TLS handshake or record was invalid. */
   TLS,
-  /** The handshake was rejected for a reason other than authentication. */
+  /** A handshake or Kafka request was rejected for a reason other than authentication. */
   REJECTED,
   TOO_MANY_CONNECTIONS,
   HANDSHAKE_TIMEOUT,

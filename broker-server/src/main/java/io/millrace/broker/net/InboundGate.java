@@ -1,11 +1,11 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection.Role;
-import io.millrace.protocol.frame.FrameDecoder;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.util.ReferenceCountUtil;
+import java.util.function.IntSupplier;
 
 /**
  * Pauses a connection until the memory for its current frame is reserved.
@@ -18,7 +18,7 @@ final class InboundGate extends ChannelDuplexHandler {
   static final int SMALL_FRAME_BYTES = 64 * 1024;
 
   private final NettyConnection connection;
-  private final FrameDecoder decoder;
+  private final IntSupplier pendingFrameBytes;
   private final FrameBudget clientBudget;
   private final FrameBudget peerBudget;
   private final NetworkCounters counters;
@@ -26,12 +26,12 @@ final class InboundGate extends ChannelDuplexHandler {
 
   InboundGate(
       NettyConnection connection,
-      FrameDecoder decoder,
+      IntSupplier pendingFrameBytes,
       FrameBudget clientBudget,
       FrameBudget peerBudget,
       NetworkCounters counters) {
     this.connection = connection;
-    this.decoder = decoder;
+    this.pendingFrameBytes = pendingFrameBytes;
     this.clientBudget = clientBudget;
     this.peerBudget = peerBudget;
     this.counters = counters;
@@ -45,9 +45,9 @@ final class InboundGate extends ChannelDuplexHandler {
       ReferenceCountUtil.release(message);
       return;
     }
-    int before = decoder.pendingFrameBytes();
+    int before = pendingFrameBytes.getAsInt();
     ctx.fireChannelRead(message);
-    int pending = decoder.pendingFrameBytes();
+    int pending = pendingFrameBytes.getAsInt();
     connection.received(bytes, pending > 0);
     if (grant != null && pending != before) {
       releaseGrant(); // The reserved frame is complete.

@@ -20,8 +20,8 @@ import java.util.concurrent.TimeUnit;
  * An accepted connection: its handshake state, backpressure and timeouts.
  *
  * <p>The socket is not read while any pause reason applies: too many in-flight requests, too many
- * unsent response bytes, no memory for the current frame, throttling, or a move to the peer event
- * loops.
+ * unsent response bytes, no memory for the current frame, throttling, a request that must complete
+ * first, or a move to the peer event loops.
  *
  * <p>Methods run on the channel's event loop unless noted otherwise.
  */
@@ -33,6 +33,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   static final int FRAME_BUDGET = 4;
   static final int MOVING = 8;
   static final int THROTTLED = 16;
+  static final int ORDER = 32;
 
   /** How long to discard input after the final response. Unread input would cause a TCP reset. */
   private static final int LINGER_MILLIS = 1_000;
@@ -272,13 +273,15 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   void pause(int reason) {
     if ((pauseReasons & reason) == 0 && !closing) {
-      counters.pauses.increment();
+      if (reason != ORDER) {
+        counters.pauses.increment();
+      }
       pauseReasons |= reason;
       channel.config().setAutoRead(false);
     }
   }
 
-  private void resume(int reason) {
+  void resume(int reason) {
     if ((pauseReasons & reason) != 0) {
       pauseReasons &= ~reason;
       if (pauseReasons == 0) {
@@ -316,7 +319,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     runOnEventLoop(() -> resume(FRAME_BUDGET));
   }
 
-  private void runOnEventLoop(Runnable task) {
+  void runOnEventLoop(Runnable task) {
     try {
       channel.eventLoop().execute(task);
     } catch (RejectedExecutionException stopped) {

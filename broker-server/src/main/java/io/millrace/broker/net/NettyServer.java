@@ -30,6 +30,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiConsumer;
+import java.util.function.IntSupplier;
 import jdk.net.ExtendedSocketOptions;
 
 /**
@@ -126,15 +128,25 @@ public final class NettyServer implements AutoCloseable {
                 MAX_SWEEP_MILLIS, Math.min(config.handshakeMillis(), config.stallMillis()) / 4));
     acceptLoop.scheduleWithFixedDelay(
         this::checkTimeouts, sweepMillis, sweepMillis, TimeUnit.MILLISECONDS);
-    return bind(address, false);
+    return bind(address, false, this::addHandlers);
   }
 
   /** Also listens for clients that connect through a port forward. */
   public void startForwarded(InetSocketAddress address) throws IOException {
-    bind(address, true);
+    bind(address, true, this::addHandlers);
   }
 
-  private InetSocketAddress bind(InetSocketAddress address, boolean forwarded) throws IOException {
+  /**
+   * Serves another protocol on its own port, and returns the bound address. Its connections share
+   * the client event loops, memory budgets, connection limit and stall detection.
+   */
+  public InetSocketAddress listen(InetSocketAddress address, boolean forwarded, OrderedProtocol protocol)
+      throws IOException {
+    return bind(address, forwarded, (channel, connection) -> addHandlers(channel, connection, protocol));
+  }
+
+  private InetSocketAddress bind(
+      InetSocketAddress address, boolean forwarded, BiConsumer<Channel, NettyConnection> handlers) throws IOException {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(acceptLoop, clientLoops)
@@ -147,8 +159,7 @@ public final class NettyServer implements AutoCloseable {
             .childOption(
                 ChannelOption.RECVBUF_ALLOCATOR,
                 new AdaptiveRecvByteBufAllocator(256, FIRST_READ_BYTES, MAX_READ_BYTES))
-            .childAttr(FORWARDED, forwarded)
-            .childHandler(new Initializer());
+            .childAttr(FORWARDED, forwarded).childHandler(new Initializer(handlers));
     ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
     if (!bound.isSuccess()) {
       throw new IOException(
@@ -213,8 +224,8 @@ public final class NettyServer implements AutoCloseable {
   @Override
   public void close() {
     shuttingDown = true;
-    for (Channel channel : listening) {
-      channel.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+    for (Channel port : listening) {
+      port.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
     }
     connections.forEach(connection -> connection.close(CloseReason.SHUTDOWN));
     List<EventLoopGroup> groups = List.of(acceptLoop, clientLoops, peerLoops);
@@ -229,6 +240,12 @@ public final class NettyServer implements AutoCloseable {
   }
 
   private final class Initializer extends ChannelInitializer<SocketChannel> {
+    private final BiConsumer<Channel, NettyConnection> handlers;
+
+    Initializer(BiConsumer<Channel, NettyConnection> handlers) {
+      this.handlers = handlers;
+    }
+
     @Override
     protected void initChannel(SocketChannel channel) {
       counters.accepted.increment();
@@ -253,7 +270,7 @@ public final class NettyServer implements AutoCloseable {
               open >= config.maxConnections());
       connections.add(connection);
       channel.closeFuture().addListener(closed -> connections.remove(connection));
-      addHandlers(channel, connection);
+      handlers.accept(channel, connection);
     }
   }
 
@@ -264,11 +281,30 @@ public final class NettyServer implements AutoCloseable {
     }
     channel
         .pipeline()
-        .addLast(new InboundGate(connection, decoder, clientInBudget, peerInBudget, counters))
+        .addLast(gate(connection, decoder::pendingFrameBytes))
         .addLast(decoder)
         .addLast(new PeerFaultHandler(faults, connection::peerBrokerId))
         // Buffers decoded frames while the connection is paused.
         .addLast(new FlowControlHandler())
         .addLast(new RequestDispatcher(connection, routes, counters, () -> shuttingDown));
+  }
+
+  void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {
+    if (connection.isOverLimit()) {
+      connection.close(CloseReason.TOO_MANY_CONNECTIONS);
+      return;
+    }
+    connection.acceptClient(); // There is no handshake.
+    SizePrefixDecoder decoder = new SizePrefixDecoder(config.maxFrameBytes());
+    channel
+        .pipeline()
+        .addLast(gate(connection, decoder::pendingFrameBytes))
+        .addLast(decoder)
+        .addLast(new FlowControlHandler())
+        .addLast(new OrderedDispatcher(connection, protocol));
+  }
+
+  private InboundGate gate(NettyConnection connection, IntSupplier pendingFrameBytes) {
+    return new InboundGate(connection, pendingFrameBytes, clientInBudget, peerInBudget, counters);
   }
 }

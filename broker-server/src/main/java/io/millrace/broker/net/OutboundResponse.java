@@ -12,27 +12,35 @@ import java.util.List;
  * @param release releases the slices after the write has completed or failed
  * @param bytes the size of the whole frame
  * @param closeReasonOrNull if set, the connection is closed after the write
+ * @param partial whether more parts of the same frame follow
  */
 record OutboundResponse(
     ByteBuf head,
     List<FetchSlice> slices,
     Runnable release,
     long bytes,
-    CloseReason closeReasonOrNull) {
+    CloseReason closeReasonOrNull,
+    boolean partial) {
 
   private static final Runnable NOTHING = () -> {};
 
   static OutboundResponse of(ByteBuf frame) {
-    return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), null);
+    return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), null, false);
   }
 
   static OutboundResponse of(ByteBuf head, List<FetchSlice> slices, Runnable release) {
     return new OutboundResponse(
-        head, slices, release, head.readableBytes() + bytesOf(slices), null);
+        head, slices, release, head.readableBytes() + bytesOf(slices), null, false);
+  }
+
+  /** Creates a leading part of a frame. The last part releases the slice. */
+  static OutboundResponse partial(ByteBuf head, FetchSlice slice) {
+    long bytes = (long) head.readableBytes() + slice.bytes();
+    return new OutboundResponse(head, List.of(slice), NOTHING, bytes, null, true);
   }
 
   static OutboundResponse thenClose(ByteBuf frame, CloseReason reason) {
-    return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), reason);
+    return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), reason, false);
   }
 
   /** Returns the memory that the response needs until it is written. Sendfile needs none. */

@@ -208,7 +208,9 @@ final class ResponseWriter {
       return;
     }
     counters.bytesOut.add(response.bytes());
-    listener.responseSent();
+    if (!response.partial()) {
+      listener.responseSent();
+    }
     if (response.closeReasonOrNull() != null) {
       listener.closeAfterLast(response.closeReasonOrNull());
     }

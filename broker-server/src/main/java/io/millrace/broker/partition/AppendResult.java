@@ -14,7 +14,7 @@ public record AppendResult(PartitionError error, long baseOffset, long term, boo
     return new AppendResult(null, baseOffset, term, duplicate);
   }
 
-  static AppendResult failed(PartitionError error) {
+  public static AppendResult failed(PartitionError error) {
     return new AppendResult(error, -1, 0, false);
   }
 }

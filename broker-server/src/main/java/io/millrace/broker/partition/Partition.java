@@ -198,6 +198,12 @@ public final class Partition implements ReplicaStateMachine {
     return OffsetResult.of(error != null ? error : confirmLeader(), end);
   }
 
+  /** Returns the offset after the last committed record of a term or any earlier one. */
+  public OffsetResult endOffsetOfTerm(long term) {
+    OffsetResult latest = latestOffset();
+    return OffsetResult.of(latest.error(), Math.min(latest.offset(), log.endOffsetOfTerm(term)));
+  }
+
   /**
    * Returns the first record with a timestamp at or after the given one, or the latest offset if
    * there is none. Reads files, so it must not run on an event loop.

@@ -60,9 +60,7 @@ public final class ProducerTable<H> {
       return duplicate;
     }
     if (state != null && state.draining()) {
-      return reject(
-          ErrorCode.OUT_OF_ORDER_SEQUENCE,
-          id + ": earlier in-flight batches are unresolved; retry");
+      return reject(ErrorCode.NOT_READY, id + ": earlier in-flight batches are unresolved; retry");
     }
     int first = id.firstSequence();
     if (!resume && state != null && state.epoch() == id.epoch() && isBlocked(state, first)) {

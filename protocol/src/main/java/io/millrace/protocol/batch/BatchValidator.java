@@ -45,7 +45,7 @@ public final class BatchValidator {
   /**
    * Validates the batch between the buffer's position and limit, including every record. It
    * allocates nothing per record. A compressed batch is decompressed first, which is too slow for
-   * an event loop.
+   * an event loop. A missing max timestamp is filled in.
    *
    * @throws InvalidBatchException with the error code for the producer
    */
@@ -66,19 +66,35 @@ public final class BatchValidator {
     checkCounts(header, limits);
     checkTimestamps(header, limits);
     checkProducer(header);
+    long maxTimestamp;
     try {
-      checkRecords(
-          header, Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES));
+      maxTimestamp =
+          checkRecords(
+              header,
+              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES));
     } catch (InvalidBatchException e) {
       throw invalid(e.getMessage());
     } catch (MillraceException e) {
       throw new InvalidBatchException(
           e.code(), "the broker cannot validate the batch: " + e.getMessage());
     }
-    return header;
+    if (maxTimestamp == header.maxTimestamp()) {
+      return header;
+    }
+    checkTimestamp("max timestamp", maxTimestamp, limits);
+    return fillMaxTimestamp(batch.slice(), maxTimestamp);
   }
 
-  private static void checkRecords(BatchHeader header, ByteBuffer records)
+  /** The time index needs the field, but some Kafka clients, such as older Sarama, leave it out. */
+  private static BatchHeader fillMaxTimestamp(ByteBuffer batch, long maxTimestamp) {
+    int start = BatchHeader.ATTRIBUTES_OFFSET;
+    batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, maxTimestamp);
+    batch.putInt(BatchHeader.CRC_OFFSET, Crc32c.of(batch, start, batch.limit() - start));
+    return BatchHeader.read(batch, 0);
+  }
+
+  /** Returns the largest timestamp. */
+  private static long checkRecords(BatchHeader header, ByteBuffer records)
       throws InvalidBatchException {
     RecordParser in = new RecordParser(records, header, ErrorCode.INVALID_BATCH);
     long maxTimestamp = BatchHeader.NO_TIMESTAMP;
@@ -100,9 +116,11 @@ public final class BatchValidator {
       in.endRecord();
     }
     in.endBatch();
-    if (maxTimestamp != header.maxTimestamp()) {
+    if (header.maxTimestamp() != BatchHeader.NO_TIMESTAMP
+        && maxTimestamp != header.maxTimestamp()) {
       throw in.error("max timestamp is " + header.maxTimestamp() + ", expected " + maxTimestamp);
     }
+    return maxTimestamp;
   }
 
   private static void checkAttributes(BatchHeader header) throws InvalidBatchException {
@@ -137,7 +155,8 @@ public final class BatchValidator {
       throws InvalidBatchException {
     checkTimestamp("base timestamp", header.baseTimestamp(), limits);
     checkTimestamp("max timestamp", header.maxTimestamp(), limits);
-    if (header.maxTimestamp() < header.baseTimestamp()) {
+    if (header.maxTimestamp() != BatchHeader.NO_TIMESTAMP
+        && header.maxTimestamp() < header.baseTimestamp()) {
       throw invalid(
           "max timestamp "
               + header.maxTimestamp()
@@ -157,16 +176,13 @@ public final class BatchValidator {
   }
 
   private static void checkProducer(BatchHeader header) throws InvalidBatchException {
-    boolean none =
-        header.producerId() == BatchHeader.NO_PRODUCER_ID
-            && header.producerEpoch() == BatchHeader.NO_PRODUCER_EPOCH
-            && header.baseSequence() == BatchHeader.NO_SEQUENCE;
+    // Epoch and sequence mean nothing without a producer id, and KafkaJS sets them to 0.
     boolean all =
         header.producerId() >= 0 && header.producerEpoch() >= 0 && header.baseSequence() >= 0;
-    if (!none && !all) {
+    if (header.hasProducerId() && !all) {
       throw invalid(
           String.format(
-              "producer id %s, epoch %s and base sequence %s must be all -1 or all non-negative",
+              "producer id %s, epoch %s and base sequence %s must not be negative",
               header.producerId(), header.producerEpoch(), header.baseSequence()));
     }
   }

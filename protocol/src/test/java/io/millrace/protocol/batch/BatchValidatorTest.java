@@ -89,10 +89,8 @@ class BatchValidatorTest {
         timestamps("lowest max", -1, Long.MIN_VALUE, "max timestamp -9223372036854775808"),
         timestamps("a day and 1 ms ahead", 0, NOW + Limits.DAY_MILLIS + 1, "check the clock"),
         timestamps("max below base", 10, 9, "max timestamp 9 is below base timestamp 10"),
-        producer("id without epoch", 7, -1, 0, "must be all -1 or all non-negative"),
+        producer("id without epoch", 7, -1, 0, "must not be negative"),
         producer("id without sequence", 7, 0, -1, "base sequence -1"),
-        producer("sequence without id", -1, -1, 3, "producer id -1"),
-        producer("epoch without id", -1, 0, -1, "epoch 0"),
         producer("negative id", -2, 0, 0, "producer id -2"),
         producer("negative epoch", 7, -2, 0, "epoch -2"),
         producer("negative sequence", 7, 0, -5, "base sequence -5"));

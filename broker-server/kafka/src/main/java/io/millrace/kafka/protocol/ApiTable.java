@@ -17,7 +17,7 @@ public final class ApiTable {
 
   /**
    * Handles one API. It runs on the connection's event loop and must not block. As in Kafka, the
-   * connection's next request waits for the response. Only Produce requests are pipelined.
+   * connection's next request waits for the response. Only Produce and OffsetCommit are pipelined.
    *
    * @param <T> the generated class of the request body
    */

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.config.HostPort;
 import java.util.UUID;
 
 /**
@@ -8,6 +9,7 @@ import java.util.UUID;
  * @param incarnation id of its data directory, which changes when the disk is replaced
  * @param maxFeatureLevel highest feature level that its software supports
  * @param draining whether it is being decommissioned
+ * @param kafkaAddress the address for Kafka clients, or null without a Kafka listener
  */
 public record BrokerEntry(
     int id,
@@ -16,14 +18,21 @@ public record BrokerEntry(
     int port,
     String version,
     int maxFeatureLevel,
-    boolean draining) {
+    boolean draining,
+    HostPort kafkaAddress) {
 
   public BrokerEntry(
       int id, UUID incarnation, String host, int port, String version, int maxFeatureLevel) {
-    this(id, incarnation, host, port, version, maxFeatureLevel, false);
+    this(id, incarnation, host, port, version, maxFeatureLevel, false, null);
   }
 
   BrokerEntry draining(boolean drains) {
-    return new BrokerEntry(id, incarnation, host, port, version, maxFeatureLevel, drains);
+    return new BrokerEntry(
+        id, incarnation, host, port, version, maxFeatureLevel, drains, kafkaAddress);
+  }
+
+  /** Parses a stored address, which is empty if there is none. */
+  static HostPort parseAddress(String text) {
+    return text.isEmpty() ? null : HostPort.parse(text);
   }
 }

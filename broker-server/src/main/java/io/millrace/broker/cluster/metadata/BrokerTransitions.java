@@ -58,7 +58,8 @@ final class BrokerTransitions {
             command.getPort(),
             command.getVersion(),
             command.getMaxFeatureLevel(),
-            previous != null && previous.draining());
+            previous != null && previous.draining(),
+            BrokerEntry.parseAddress(command.getKafkaAddress()));
     requireFeatureLevel(broker, state.featureLevel(), ErrorCode.UNSUPPORTED_VERSION);
     if (replacesDirectory) {
       for (RaftGroupId group : state.groupKeys()) {

@@ -29,6 +29,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.UUID;
 
 /** Factory methods for {@link MetadataCommand}. */
@@ -60,6 +61,7 @@ public final class MetadataCommands {
                 .setIncarnation(Uuids.toBytes(broker.incarnation()))
                 .setHost(broker.host())
                 .setPort(broker.port())
+                .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
                 .setVersion(broker.version())
                 .setMaxFeatureLevel(broker.maxFeatureLevel())
                 .setJoins(joins)

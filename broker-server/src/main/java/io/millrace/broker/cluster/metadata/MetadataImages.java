@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import java.util.List;
+import java.util.Objects;
 
 /** Converts a {@link MetadataState} to and from its checkpoint image. Lists are sorted by key. */
 final class MetadataImages {
@@ -71,6 +72,7 @@ final class MetadataImages {
         .setIncarnation(Uuids.toBytes(broker.incarnation()))
         .setHost(broker.host())
         .setPort(broker.port())
+        .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
         .setVersion(broker.version())
         .setMaxFeatureLevel(broker.maxFeatureLevel())
         .setDraining(broker.draining())
@@ -85,7 +87,8 @@ final class MetadataImages {
         image.getPort(),
         image.getVersion(),
         image.getMaxFeatureLevel(),
-        image.getDraining());
+        image.getDraining(),
+        BrokerEntry.parseAddress(image.getKafkaAddress()));
   }
 
   private static TopicImage toImage(TopicEntry topic) {

@@ -1,0 +1,202 @@
+package io.millrace.kafka;
+
+import java.util.UUID;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.HostPort;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.KafkaRequest;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.errors.MismatchedEndpointTypeException;
+import org.apache.kafka.common.message.DescribeClusterRequestData;
+import org.apache.kafka.common.message.DescribeClusterResponseData;
+import org.apache.kafka.common.message.DescribeClusterResponseData.DescribeClusterBroker;
+import org.apache.kafka.common.message.MetadataRequestData;
+import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
+import org.apache.kafka.common.message.MetadataResponseData;
+import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseBroker;
+import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
+import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.ApiError;
+
+/**
+ * Handles Metadata and DescribeCluster. Only brokers that are up and have a Kafka listener are
+ * listed. Raft has no in-sync replica set, so the voters that are up stand in for it.
+ */
+record ClusterApis(BrokerServices broker, TopicApis topics) {
+
+  /** Further topics of a request are created when the client retries. */
+  private static final int MAX_AUTO_CREATIONS = 10;
+
+  private static final int AUTO_CREATE_MILLIS = 3000;
+  private static final byte BROKER_ENDPOINTS = 1;
+
+  void register(ApiTable apis) {
+    apis.add(ApiKeys.METADATA, 0, 12, this::metadata);
+    apis.add(ApiKeys.DESCRIBE_CLUSTER, 0, 1, this::describeCluster);
+  }
+
+  private CompletableFuture<MetadataResponseData> metadata(
+      KafkaRequest<MetadataRequestData> request) {
+    MetadataState state = broker.metadata().state();
+    List<MetadataRequestTopic> named = request.data().topics();
+    boolean all = named == null || (request.version() == 0 && named.isEmpty());
+    List<MetadataRequestTopic> requested =
+        all
+            ? state.topics().stream()
+                .map(topic -> new MetadataRequestTopic().setName(topic.name()))
+                .toList()
+            : named;
+    boolean create =
+        request.data().allowAutoTopicCreation()
+            && broker.config().get(BrokerConfig.KAFKA_AUTO_CREATE_TOPICS);
+    Map<String, CompletableFuture<ApiError>> creations = new HashMap<>();
+    requireCurrentMetadata();
+    for (MetadataRequestTopic topic : requested) {
+      if (create
+          && topic.topicId().equals(Uuid.ZERO_UUID)
+          && topic.name() != null
+          && state.topic(topic.name()) == null
+          && creations.size() < MAX_AUTO_CREATIONS) {
+        creations.computeIfAbsent(
+            topic.name(), name -> topics.autoCreate(name, AUTO_CREATE_MILLIS));
+      }
+    }
+    return CompletableFuture.allOf(creations.values().toArray(CompletableFuture<?>[]::new))
+        .thenApply(created -> toResponse(liveBrokers(request), requested, creations));
+  }
+
+  /**
+   * A Kafka client replaces its list of brokers with each response, and keeps asking the broker
+   * that it is connected to. A starting or isolated broker would trap it, so it disconnects
+   * instead.
+   */
+  private void requireCurrentMetadata() {
+    if (!broker.isCaughtUp()) {
+      throw new CloseConnectionException("the broker has not reached the metadata leader yet");
+    }
+    List<Integer> voters = broker.metadata().state().metadataGroup().voterBrokers();
+    if (voters.stream().filter(this::isUp).count() <= voters.size() / 2) {
+      throw new CloseConnectionException("the broker cannot reach a majority of the cluster");
+    }
+  }
+
+  private boolean isUp(int id) {
+    return broker.liveness().isReachable(id) && !broker.liveness().isSuspected(id);
+  }
+
+  private Map<Integer, HostPort> liveBrokers(KafkaRequest<?> request) {
+    Map<Integer, HostPort> addresses = new TreeMap<>();
+    for (BrokerEntry entry : broker.metadata().state().brokers()) {
+      if (entry.kafkaAddress() != null && isUp(entry.id())) {
+        addresses.put(entry.id(), request.addressOf(entry));
+      }
+    }
+    return addresses;
+  }
+
+  /** Any broker can act as the controller, because it forwards changes to the metadata leader. */
+  private MetadataResponseData toResponse(Map<Integer, HostPort> live, 
+      List<MetadataRequestTopic> requested, Map<String, CompletableFuture<ApiError>> creations) {
+    var response =
+        new MetadataResponseData()
+            .setClusterId(broker.identity().clusterId())
+            .setControllerId(broker.identity().id());
+    live.forEach(
+        (id, address) ->
+            response
+                .brokers()
+                .add(
+                    new MetadataResponseBroker()
+                        .setNodeId(id)
+                        .setHost(address.host())
+                        .setPort(address.port())));
+    for (MetadataRequestTopic item : requested) {
+      TopicEntry topic = topics.find(item.name(), item.topicId());
+      if (topic == null) {
+        short error = whyMissing(item, creations.get(item.name())).code();
+        response
+            .topics()
+            .add(
+                new MetadataResponseTopic()
+                    .setName(item.name())
+                    .setTopicId(item.topicId())
+                    .setErrorCode(error));
+      } else if (response.topics().find(topic.name()) == null) {
+        response.topics().add(describe(topic, live.keySet()));
+      }
+    }
+    return response;
+  }
+
+  private static Errors whyMissing(
+      MetadataRequestTopic topic, CompletableFuture<ApiError> creation) {
+    if (creation != null) {
+      return creation.join().is(Errors.INVALID_TOPIC_EXCEPTION)
+          ? Errors.INVALID_TOPIC_EXCEPTION
+          : Errors.LEADER_NOT_AVAILABLE;
+    }
+    return topic.topicId().equals(Uuid.ZERO_UUID)
+        ? Errors.UNKNOWN_TOPIC_OR_PARTITION
+        : Errors.UNKNOWN_TOPIC_ID;
+  }
+
+  private MetadataResponseTopic describe(TopicEntry topic, Set<Integer> live) {
+    var result =
+        new MetadataResponseTopic().setName(topic.name()).setTopicId(TopicApis.idOf(topic));
+    for (int number = 0; number < topic.settings().getPartitions(); number++) {
+      LeaderDirectory.Leader leader = broker.leaders().leader(topic.id(), number);
+      List<Integer> voters = topic.partition(number).voterBrokers();
+      boolean led = live.contains(leader.broker());
+      result
+          .partitions()
+          .add(
+              new MetadataResponsePartition()
+                  .setPartitionIndex(number)
+                  .setErrorCode((led ? Errors.NONE : Errors.LEADER_NOT_AVAILABLE).code())
+                  .setLeaderId(led ? leader.broker() : -1)
+                  .setLeaderEpoch((int) leader.term())
+                  .setReplicaNodes(voters)
+                  .setIsrNodes(voters.stream().filter(live::contains).toList())
+                  .setOfflineReplicas(voters.stream().filter(id -> !live.contains(id)).toList()));
+    }
+    return result;
+  }
+
+  private CompletableFuture<DescribeClusterResponseData> describeCluster(
+      KafkaRequest<DescribeClusterRequestData> request) {
+    if (request.data().endpointType() != BROKER_ENDPOINTS) {
+      throw new MismatchedEndpointTypeException(
+          "Millrace has no controller endpoints. Use bootstrap.servers");
+    }
+    requireCurrentMetadata();
+    var response =
+        new DescribeClusterResponseData()
+            .setClusterId(broker.identity().clusterId())
+            .setControllerId(broker.identity().id());
+    liveBrokers(request)
+        .forEach(
+            (id, address) ->
+                response
+                    .brokers()
+                    .add(
+                        new DescribeClusterBroker()
+                            .setBrokerId(id)
+                            .setHost(address.host())
+                            .setPort(address.port())));
+    return CompletableFuture.completedFuture(response);
+  }
+}

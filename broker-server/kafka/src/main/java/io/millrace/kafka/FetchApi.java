@@ -1,0 +1,136 @@
+package io.millrace.kafka;
+
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.partition.FetchParams;
+import io.millrace.broker.partition.FetchedData;
+import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.kafka.protocol.ZeroCopyFetchResponse;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.apache.kafka.common.message.FetchRequestData;
+import org.apache.kafka.common.message.FetchRequestData.FetchPartition;
+import org.apache.kafka.common.message.FetchRequestData.FetchTopic;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.message.FetchResponseData.FetchableTopicResponse;
+import org.apache.kafka.common.message.FetchResponseData.PartitionData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+
+/**
+ * Handles Fetch as a native fetch without a group or credit. Both isolation levels read up to the
+ * high watermark, because there are no transactions. Session id 0 in the response declines a fetch
+ * session (KIP-227).
+ */
+record FetchApi(BrokerServices broker, Partitions partitions) {
+
+  private static final FetchParams.Window UNLIMITED = new FetchParams.Window(Long.MAX_VALUE, 0);
+
+  void register(ApiTable apis) {
+    apis.add(ApiKeys.FETCH, 4, 12, this::fetch);
+  }
+
+  private CompletableFuture<FetchResponseData> fetch(KafkaRequest<FetchRequestData> request) {
+    FetchRequestData data = request.data();
+    if (data.sessionEpoch() > 0) {
+      throw Errors.FETCH_SESSION_ID_NOT_FOUND.exception();
+    }
+    List<Partitions.Leader> leaders = new ArrayList<>();
+    List<FetchParams.Target> targets = new ArrayList<>();
+    for (FetchTopic topic : data.topics()) {
+      for (FetchPartition item : topic.partitions()) {
+        var leader = partitions.leader(topic.topic(), item.partition(), item.currentLeaderEpoch());
+        leaders.add(leader);
+        int maxBytes = maxBytes(item.partitionMaxBytes());
+        targets.add(
+            new FetchParams.Target(
+                leader.partition(), item.fetchOffset(), 0, maxBytes, UNLIMITED, 0, -1));
+      }
+    }
+    if (targets.isEmpty()) {
+      return CompletableFuture.completedFuture(new FetchResponseData());
+    }
+    int waitMillis = Math.max(0, Math.min(data.maxWaitMs(), FetchHandler.MAX_WAIT_MILLIS));
+    var params =
+        new FetchParams(
+            targets,
+            "",
+            Math.max(0, data.minBytes()),
+            maxBytes(data.maxBytes()),
+            data.minBytes() > 0 ? waitMillis : 0,
+            UNLIMITED,
+            UNLIMITED);
+    return read(params).thenApply(fetched -> toResponse(data, leaders, fetched));
+  }
+
+  private static int maxBytes(int requested) {
+    return Math.max(1, Math.min(requested, FetchHandler.MAX_BYTES));
+  }
+
+  /** Delays a rejected fetch, because the client would repeat it at once. */
+  private CompletableFuture<FetchedData> read(FetchParams params) {
+    CompletableFuture<FetchedData> result = new CompletableFuture<>();
+    broker
+        .fetches()
+        .fetch(
+            params,
+            fetched -> {
+              if (fetched.error() == null) {
+                result.complete(fetched);
+              } else {
+                broker
+                    .timer()
+                    .newTimeout(
+                        timeout -> result.complete(fetched),
+                        FetchHandler.THROTTLE_MILLIS,
+                        TimeUnit.MILLISECONDS);
+              }
+            });
+    return result;
+  }
+
+  private static FetchResponseData toResponse(
+      FetchRequestData request, List<Partitions.Leader> leaders, FetchedData fetched) {
+    var response = new ZeroCopyFetchResponse(fetched);
+    int index = 0;
+    for (FetchTopic topic : request.topics()) {
+      var topicResponse = new FetchableTopicResponse().setTopic(topic.topic());
+      response.responses().add(topicResponse);
+      for (FetchPartition item : topic.partitions()) {
+        PartitionData result = toResult(leaders.get(index), fetched, index);
+        topicResponse.partitions().add(result.setPartitionIndex(item.partition()));
+        index++;
+      }
+    }
+    return response;
+  }
+
+  private static PartitionData toResult(Partitions.Leader leader, FetchedData fetched, int index) {
+    // Some clients cannot parse null records (KAFKA-18646).
+    var result = new PartitionData().setRecords(MemoryRecords.EMPTY).setHighWatermark(-1);
+    if (leader.partition() == null) {
+      return result.setErrorCode(leader.error().code());
+    }
+    long end = leader.partition().highWatermark();
+    result.setHighWatermark(end).setLastStableOffset(end);
+    result.setLogStartOffset(leader.partition().logStartOffset());
+    if (fetched.error() != null) {
+      ErrorCode code = fetched.error().code();
+      return code == ErrorCode.THROTTLED
+          ? result
+          : result.setErrorCode(KafkaErrors.ofRead(code).code());
+    }
+    FetchedData.Result read = fetched.results().get(index);
+    if (read.failure() != null) {
+      result.setErrorCode(KafkaErrors.ofRead(read.failure().error().code()).code());
+    } else if (read.slice() != null) {
+      result.setRecords(new ZeroCopyFetchResponse.Batches(read.slice()));
+    }
+    return result;
+  }
+}

@@ -1,0 +1,166 @@
+package io.millrace.kafka;
+
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.partition.Partition;
+import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.KafkaRequest;
+import java.util.Iterator;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import org.apache.kafka.common.message.DeleteRecordsRequestData;
+import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPartition;
+import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
+import org.apache.kafka.common.message.DeleteRecordsResponseData;
+import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsPartitionResult;
+import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsTopicResult;
+import org.apache.kafka.common.message.ListOffsetsRequestData;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
+import org.apache.kafka.common.message.ListOffsetsResponseData;
+import org.apache.kafka.common.message.ListOffsetsResponseData.ListOffsetsPartitionResponse;
+import org.apache.kafka.common.message.ListOffsetsResponseData.ListOffsetsTopicResponse;
+import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData;
+import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
+import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderTopic;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.OffsetForLeaderTopicResult;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.DeleteRecordsRequest;
+import org.apache.kafka.common.requests.ListOffsetsRequest;
+
+/** Handles ListOffsets, OffsetForLeaderEpoch and DeleteRecords. */
+record LogOffsetApis(BrokerServices broker, Partitions partitions) {
+
+  void register(ApiTable apis) {
+    apis.add(ApiKeys.LIST_OFFSETS, 1, 6, this::listOffsets);
+    apis.add(ApiKeys.OFFSET_FOR_LEADER_EPOCH, 2, 4, this::endOffsets);
+    apis.add(ApiKeys.DELETE_RECORDS, 0, 2, this::deleteRecords);
+  }
+
+  /** Runs off the event loop, because a lookup by timestamp reads files. */
+  private CompletableFuture<ListOffsetsResponseData> listOffsets(
+      KafkaRequest<ListOffsetsRequestData> request) {
+    return CompletableFuture.supplyAsync(() -> lookUp(request.data()), broker.readPool());
+  }
+
+  private ListOffsetsResponseData lookUp(ListOffsetsRequestData request) {
+    var response = new ListOffsetsResponseData();
+    for (ListOffsetsTopic topic : request.topics()) {
+      var results = topic.partitions().stream().map(item -> lookUp(topic.name(), item)).toList();
+      response
+          .topics()
+          .add(new ListOffsetsTopicResponse().setName(topic.name()).setPartitions(results));
+    }
+    return response;
+  }
+
+  private ListOffsetsPartitionResponse lookUp(String topic, ListOffsetsPartition item) {
+    var result = new ListOffsetsPartitionResponse().setPartitionIndex(item.partitionIndex());
+    var leader = partitions.leader(topic, item.partitionIndex(), item.currentLeaderEpoch());
+    if (leader.partition() == null) {
+      return result.setErrorCode(leader.error().code());
+    }
+    Partition.OffsetResult found;
+    if (item.timestamp() == ListOffsetsRequest.EARLIEST_TIMESTAMP) {
+      found = leader.partition().earliestOffset();
+    } else if (item.timestamp() == ListOffsetsRequest.LATEST_TIMESTAMP) {
+      found = leader.partition().latestOffset();
+    } else if (item.timestamp() >= 0) {
+      found = leader.partition().offsetForTimestamp(item.timestamp());
+    } else {
+      return result.setErrorCode(Errors.UNSUPPORTED_VERSION.code());
+    }
+    if (found.error() != null) {
+      return result.setErrorCode(KafkaErrors.ofRead(found.error().code()).code());
+    }
+    boolean noSuchRecord = item.timestamp() >= 0 && found.timestampMillis() < 0;
+    return result
+        .setOffset(noSuchRecord ? -1 : found.offset())
+        .setTimestamp(found.timestampMillis());
+  }
+
+  /** Consumers ask for the end of their last epoch after a failover, to detect truncation. */
+  private CompletableFuture<OffsetForLeaderEpochResponseData> endOffsets(
+      KafkaRequest<OffsetForLeaderEpochRequestData> request) {
+    var response = new OffsetForLeaderEpochResponseData();
+    for (OffsetForLeaderTopic topic : request.data().topics()) {
+      var results =
+          topic.partitions().stream().map(item -> endOffset(topic.topic(), item)).toList();
+      response
+          .topics()
+          .add(new OffsetForLeaderTopicResult().setTopic(topic.topic()).setPartitions(results));
+    }
+    return CompletableFuture.completedFuture(response);
+  }
+
+  private EpochEndOffset endOffset(String topic, OffsetForLeaderPartition item) {
+    var result = new EpochEndOffset().setPartition(item.partition());
+    var leader = partitions.leader(topic, item.partition(), item.currentLeaderEpoch());
+    if (leader.partition() == null) {
+      return result.setErrorCode(leader.error().code());
+    }
+    // Read the term first, so that losing leadership is an error and not an unknown epoch.
+    long term = leader.partition().leaderTerm();
+    Partition.OffsetResult end = leader.partition().endOffsetOfTerm(item.leaderEpoch());
+    if (end.error() != null) {
+      return result.setErrorCode(KafkaErrors.ofRead(end.error().code()).code());
+    }
+    boolean known = item.leaderEpoch() >= 0 && item.leaderEpoch() <= term;
+    return known ? result.setLeaderEpoch(item.leaderEpoch()).setEndOffset(end.offset()) : result;
+  }
+
+  private CompletableFuture<DeleteRecordsResponseData> deleteRecords(
+      KafkaRequest<DeleteRecordsRequestData> request) {
+    PartitionWrites<DeleteRecordsPartitionResult> writes =
+        partitions.newWrites(request.data().timeoutMs());
+    for (DeleteRecordsTopic topic : request.data().topics()) {
+      for (DeleteRecordsPartition item : topic.partitions()) {
+        writes.start(
+            partitions.topicId(topic.name()),
+            item.partitionIndex(),
+            (partition, done) -> delete(partition, item.offset(), done),
+            error -> deletion(ErrorCode.of(error.getCode()), -1));
+      }
+    }
+    return writes.results().thenApply(results -> toResponse(request.data(), results.iterator()));
+  }
+
+  private static void delete(
+      Partition partition, long offset, Consumer<DeleteRecordsPartitionResult> done) {
+    long before =
+        offset == DeleteRecordsRequest.HIGH_WATERMARK ? partition.highWatermark() : offset;
+    if (before < 0) {
+      done.accept(deletion(ErrorCode.OFFSET_OUT_OF_RANGE, -1));
+      return;
+    }
+    partition.deleteRecords(
+        before,
+        error ->
+            done.accept(
+                deletion(
+                    error == null ? ErrorCode.NONE : error.code(), partition.logStartOffset())));
+  }
+
+  private static DeleteRecordsPartitionResult deletion(ErrorCode code, long logStartOffset) {
+    return new DeleteRecordsPartitionResult()
+        .setErrorCode(KafkaErrors.ofWrite(code).code())
+        .setLowWatermark(logStartOffset);
+  }
+
+  private static DeleteRecordsResponseData toResponse(
+      DeleteRecordsRequestData request, Iterator<DeleteRecordsPartitionResult> results) {
+    var response = new DeleteRecordsResponseData();
+    for (DeleteRecordsTopic topic : request.topics()) {
+      var topicResult = new DeleteRecordsTopicResult().setName(topic.name());
+      response.topics().add(topicResult);
+      for (DeleteRecordsPartition item : topic.partitions()) {
+        topicResult.partitions().add(results.next().setPartitionIndex(item.partitionIndex()));
+      }
+    }
+    return response;
+  }
+}

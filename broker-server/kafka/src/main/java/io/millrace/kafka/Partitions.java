@@ -1,0 +1,46 @@
+package io.millrace.kafka;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.protocol.message.RequestContext;
+import org.apache.kafka.common.protocol.Errors;
+
+/** Finds local partitions by topic name, and checks the leader epochs of requests (KIP-320). */
+record Partitions(BrokerServices broker) {
+
+  /** The result of a lookup. The partition is null unless the error is NONE. */
+  record Leader(Partition partition, Errors error) {}
+
+  /** Finds a partition that this broker leads. A negative epoch matches any term. */
+  Leader leader(String topicName, int number, int epoch) {
+    TopicEntry topic = broker.metadata().state().topic(topicName);
+    if (topic == null || topic.partition(number) == null) {
+      return new Leader(null, Errors.UNKNOWN_TOPIC_OR_PARTITION);
+    }
+    Partition partition = broker.partitions().find(topic.id(), number);
+    long term = partition == null ? 0 : partition.leaderTerm();
+    if (term == 0) {
+      return new Leader(null, Errors.NOT_LEADER_OR_FOLLOWER);
+    }
+    if (epoch >= 0 && epoch != term) {
+      return new Leader(
+          null, epoch < term ? Errors.FENCED_LEADER_EPOCH : Errors.UNKNOWN_LEADER_EPOCH);
+    }
+    return new Leader(partition, Errors.NONE);
+  }
+
+  /** Returns a topic's id. It is empty for an unknown topic, and then matches no partition. */
+  ByteString topicId(String name) {
+    TopicEntry topic = broker.metadata().state().topic(name);
+    return topic == null ? ByteString.EMPTY : PartitionId.toBytes(topic.id());
+  }
+
+  <R> PartitionWrites<R> newWrites(int timeoutMillis) {
+    var context = RequestContext.newBuilder().setDeadlineMillis(Math.max(0, timeoutMillis));
+    return new PartitionWrites<>(broker.partitions(), broker.timer(), context.build());
+  }
+}

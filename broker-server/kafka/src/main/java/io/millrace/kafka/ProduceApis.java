@@ -1,0 +1,161 @@
+package io.millrace.kafka;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.partition.AppendOptions;
+import io.millrace.broker.partition.AppendResult;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.state.BatchId;
+import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.protocol.batch.BatchHeader;
+import java.nio.ByteBuffer;
+import java.util.Iterator;
+import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.common.errors.InvalidRequiredAcksException;
+import org.apache.kafka.common.errors.TransactionalIdAuthorizationException;
+import org.apache.kafka.common.message.InitProducerIdRequestData;
+import org.apache.kafka.common.message.InitProducerIdResponseData;
+import org.apache.kafka.common.message.ProduceRequestData;
+import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
+import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
+import org.apache.kafka.common.message.ProduceResponseData;
+import org.apache.kafka.common.message.ProduceResponseData.PartitionProduceResponse;
+import org.apache.kafka.common.message.ProduceResponseData.TopicProduceResponse;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+
+/**
+ * Handles Produce and InitProducerId. Batches take the same path as native ones, so {@code acks=1}
+ * waits for a majority just as {@code acks=all} does.
+ */
+final class ProduceApis {
+
+  /** Kafka producers never skip sequences, and do not mark their retries. */
+  private static final AppendOptions OPTIONS = new AppendOptions(0, false, null);
+
+  /** Identifies a batch without retaining it. The id is null without idempotence. */
+  private record Target(String topic, int partition, BatchId id) {}
+
+  private final BrokerServices broker;
+  private final Partitions partitions;
+  private final PendingRetries retries = new PendingRetries();
+
+  ProduceApis(BrokerServices broker, Partitions partitions) {
+    this.broker = broker;
+    this.partitions = partitions;
+  }
+
+  void register(ApiTable apis) {
+    // Versions below 3 are rejected, but older librdkafka compresses only if they are listed.
+    apis.add(ApiKeys.PRODUCE, 0, 9, this::produce);
+    apis.add(ApiKeys.INIT_PRODUCER_ID, 0, 4, this::initProducerId);
+  }
+
+  /** Always issues a new id, as Kafka does for a producer without a transactional id. */
+  private CompletableFuture<InitProducerIdResponseData> initProducerId(
+      KafkaRequest<InitProducerIdRequestData> request) {
+    rejectTransaction(request.data().transactionalId());
+    var response = new InitProducerIdResponseData();
+    return broker
+        .metadataApis()
+        .producerIds()
+        .next()
+        .thenApply(response::setProducerId)
+        .exceptionally(
+            unavailable -> response.setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code()));
+  }
+
+  private CompletableFuture<ProduceResponseData> produce(KafkaRequest<ProduceRequestData> request) {
+    ProduceRequestData data = request.data();
+    if (data.acks() < -1 || data.acks() > 1) {
+      throw new InvalidRequiredAcksException("acks is " + data.acks() + ". Use 0, 1 or all");
+    }
+    rejectTransaction(data.transactionalId());
+    PartitionWrites<PartitionProduceResponse> writes = partitions.newWrites(data.timeoutMs());
+    for (TopicProduceData topic : data.topicData()) {
+      ByteString topicId = partitions.topicId(topic.name());
+      for (PartitionProduceData item : topic.partitionData()) {
+        ByteBuffer batch = takeBatch(item);
+        BatchId id = batch.remaining() < BatchHeader.SIZE ? null : BatchId.of(batch, 0);
+        Target target = new Target(topic.name(), item.index(), id);
+        writes.start(
+            topicId,
+            item.index(),
+            (partition, done) ->
+                broker
+                    .appends()
+                    .append(
+                        request.connection(),
+                        partition,
+                        batch,
+                        OPTIONS,
+                        result -> done.accept(toResult(target, partition, result))),
+            error -> toResult(target, ErrorCode.of(error.getCode()), null));
+      }
+    }
+    return writes.results().thenApply(results -> toResponse(data, results.iterator()));
+  }
+
+  /** Uses the one error that all clients treat as fatal instead of retrying. */
+  private static void rejectTransaction(String transactionalId) {
+    if (transactionalId != null && !transactionalId.isEmpty()) {
+      throw new TransactionalIdAuthorizationException(
+          "Millrace does not support transactions. Remove transactional.id");
+    }
+  }
+
+  /** Moves a batch to the heap, because it must outlive the receive buffer. */
+  private static ByteBuffer takeBatch(PartitionProduceData item) {
+    MemoryRecords records =
+        item.records() == null ? MemoryRecords.EMPTY : (MemoryRecords) item.records();
+    item.setRecords(null);
+    return ByteBuffer.allocate(records.sizeInBytes()).put(records.buffer()).flip();
+  }
+
+  private PartitionProduceResponse toResult(
+      Target target, Partition partition, AppendResult result) {
+    PartitionProduceResponse response =
+        result.error() == null
+            ? toResult(target, ErrorCode.NONE, null)
+            : toResult(target, result.error().code(), result.error().message());
+    // Producers need the log start offset to recover from UNKNOWN_PRODUCER_ID.
+    return response
+        .setBaseOffset(result.baseOffset())
+        .setLogStartOffset(partition.logStartOffset());
+  }
+
+  private PartitionProduceResponse toResult(Target target, ErrorCode code, String message) {
+    Errors error = KafkaErrors.ofWrite(code);
+    if (target.id != null) {
+      error = retries.resolve(target.topic, target.partition, target.id, error);
+    }
+    return new PartitionProduceResponse()
+        .setIndex(target.partition)
+        .setBaseOffset(-1)
+        .setErrorCode(error.code())
+        .setErrorMessage(message);
+  }
+
+  private static ProduceResponseData toResponse(
+      ProduceRequestData request, Iterator<PartitionProduceResponse> results) {
+    var response = new ProduceResponseData();
+    for (TopicProduceData topic : request.topicData()) {
+      var topicResponse = new TopicProduceResponse().setName(topic.name());
+      response.responses().add(topicResponse);
+      for (int i = 0; i < topic.partitionData().size(); i++) {
+        PartitionProduceResponse result = results.next();
+        if (request.acks() == 0 && result.errorCode() != Errors.NONE.code()) {
+          throw new CloseConnectionException(
+              "a batch with acks=0 failed with " + Errors.forCode(result.errorCode()));
+        }
+        topicResponse.partitionResponses().add(result);
+      }
+    }
+    return response;
+  }
+}

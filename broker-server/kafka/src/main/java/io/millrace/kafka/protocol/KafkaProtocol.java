@@ -1,0 +1,160 @@
+package io.millrace.kafka.protocol;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.DeduplicatingErrorLog;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.net.OrderedProtocol;
+import io.millrace.http.server.Response;
+import java.nio.ByteBuffer;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.errors.UnsupportedVersionException;
+import org.apache.kafka.common.message.RequestHeaderData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.ProduceRequest;
+import org.apache.kafka.common.requests.RequestHeader;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Decodes each Kafka request, calls its handler and encodes the response.
+ *
+ * <p>Kafka has no generic error response. A request that can be decoded but is not supported gets
+ * UNSUPPORTED_VERSION in its own response format. Any other request closes the connection, as it
+ * does in Kafka. Thread-safe.
+ */
+public final class KafkaProtocol implements OrderedProtocol {
+
+  /** Each connection may exceed the budget with one request up to this size. */
+  private static final int SMALL_REQUEST_BYTES = 64 * 1024;
+
+  /** These requests wait for an fsync, and their handlers keep them in order. */
+  private static final Set<ApiKeys> PIPELINED = Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT);
+
+  private final ApiTable apis;
+  private final ByteBudget budget;
+  private final DeduplicatingErrorLog errors =
+      new DeduplicatingErrorLog(LoggerFactory.getLogger(KafkaProtocol.class));
+
+  /**
+   * Creates the protocol and adds ApiVersions to the table.
+   *
+   * @param budget limits the memory of decoded requests until their responses are sent
+   */
+  public KafkaProtocol(ApiTable apis, ByteBudget budget) {
+    this.apis = apis;
+    this.budget = budget;
+    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe()));
+  }
+
+  @Override
+  public Exchange handle(Connection connection, ByteBuffer bytes) {
+    BoundedReader in = new BoundedReader(bytes);
+    RequestHeader header;
+    AbstractRequest request;
+    try {
+      ApiKeys key = ApiKeys.forId(bytes.getShort(bytes.position()));
+      short version = bytes.getShort(bytes.position() + Short.BYTES);
+      short headerVersion = key.requestHeaderVersion(version);
+      header = new RequestHeader(new RequestHeaderData(in, headerVersion), headerVersion);
+      if (key == ApiKeys.API_VERSIONS && apis.find(key, version) == null) {
+        return offerOlderVersions(header);
+      }
+      request = AbstractRequest.parseRequest(key, version, in).request;
+    } catch (RuntimeException e) {
+      return close(connection, "Invalid Kafka request", e.toString());
+    }
+    long heapBytes = in.heapBytes();
+    boolean withinBudget = budget.tryAcquire(heapBytes);
+    if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
+      return close(connection, "No memory for a Kafka request", "raise network.in.bytes");
+    }
+    Runnable release = () -> budget.release(withinBudget ? heapBytes : 0);
+    CompletableFuture<Response> response =
+        call(connection, header, request)
+            .exceptionally(failure -> errorResponse(request, failure.getCause()))
+            .thenApply(body -> encode(header, request, body, release))
+            .whenComplete(
+                (encoded, failure) -> {
+                  if (failure != null) {
+                    release.run();
+                    logClose(connection, header.apiKey(), failure.getCause());
+                  }
+                });
+    return new Exchange(response, withinBudget && PIPELINED.contains(header.apiKey()));
+  }
+
+  /** A newer client expects this error in version 0, and then retries (KIP-511). */
+  private Exchange offerOlderVersions(RequestHeader request) {
+    var header = new RequestHeader(ApiKeys.API_VERSIONS, (short) 0, "", request.correlationId());
+    var body = apis.describe().setErrorCode(Errors.UNSUPPORTED_VERSION.code());
+    return new Exchange(completedFuture(ResponseEncoder.encode(header, body, () -> {})), false);
+  }
+
+  /** Runs the handler. The future wraps any failure in a {@code CompletionException}. */
+  private CompletableFuture<ApiMessage> call(
+      Connection connection, RequestHeader header, AbstractRequest request) {
+    String clientId = Objects.toString(header.clientId(), "");
+    return completedFuture(
+            new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection))
+        .thenCompose(
+            decoded -> handlerOf(header).handle(decoded).thenApply(ApiMessage.class::cast));
+  }
+
+  private ApiTable.Handler<ApiMessage> handlerOf(RequestHeader header) {
+    ApiTable.Handler<ApiMessage> handler = apis.find(header.apiKey(), header.apiVersion());
+    if (handler == null) {
+      throw new UnsupportedVersionException(
+          "Millrace does not support %s version %d"
+              .formatted(header.apiKey().name, header.apiVersion()));
+    }
+    return handler;
+  }
+
+  private static ApiMessage errorResponse(AbstractRequest request, Throwable failure) {
+    if (failure instanceof ApiException && !isOneWay(request)) {
+      return request.getErrorResponse(failure).data();
+    }
+    throw new CompletionException(failure);
+  }
+
+  private static boolean isOneWay(AbstractRequest request) {
+    return request instanceof ProduceRequest produce && produce.acks() == 0;
+  }
+
+  private static Response encode(
+      RequestHeader header, AbstractRequest request, ApiMessage body, Runnable releaseRequest) {
+    Runnable releaseBody = body instanceof ZeroCopyFetchResponse fetch ? fetch::release : () -> {};
+    Response response =
+        isOneWay(request) ? Response.NONE : ResponseEncoder.encode(header, body, releaseBody);
+    Runnable release =
+        () -> {
+          releaseBody.run();
+          releaseRequest.run();
+        };
+    return new Response(response.buffers(), response.slices(), release);
+  }
+
+  private Exchange close(Connection connection, String problem, String details) {
+    errors.recordEvent(problem, problem + " from " + connection.remote() + ": " + details);
+    return new Exchange(
+        CompletableFuture.failedFuture(new CloseConnectionException(problem)), false);
+  }
+
+  private void logClose(Connection connection, ApiKeys key, Throwable failure) {
+    if (failure instanceof CloseConnectionException) {
+      errors.recordEvent(
+          key.name,
+          "Closing the connection from " + connection.remote() + ": " + failure.getMessage());
+    } else {
+      errors.record("Kafka " + key.name + " request", failure);
+    }
+  }
+}

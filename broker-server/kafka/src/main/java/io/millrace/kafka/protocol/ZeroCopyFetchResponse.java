@@ -1,0 +1,36 @@
+package io.millrace.kafka.protocol;
+
+import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.partition.FetchedData;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.record.internal.BaseRecords;
+import org.apache.kafka.common.record.internal.RecordsSend;
+
+/** A Fetch response whose batches stay in the segment files until they are sent. */
+public final class ZeroCopyFetchResponse extends FetchResponseData {
+
+  /** The batches of one partition. */
+  public record Batches(FetchSlice slice) implements BaseRecords {
+
+    @Override
+    public int sizeInBytes() {
+      return slice.bytes();
+    }
+
+    @Override
+    public RecordsSend<? extends BaseRecords> toSend() {
+      throw new UnsupportedOperationException("Only Kafka's own network layer uses this method");
+    }
+  }
+
+  private final FetchedData fetched;
+
+  /** Creates an empty response that owns the fetched data. */
+  public ZeroCopyFetchResponse(FetchedData fetched) {
+    this.fetched = fetched;
+  }
+
+  void release() {
+    fetched.release();
+  }
+}

@@ -1,0 +1,119 @@
+package io.millrace.broker.net;
+
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.net.OrderedProtocol.Exchange;
+import io.millrace.broker.net.OrderedProtocol.Response;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.Unpooled;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInboundHandlerAdapter;
+import io.netty.handler.codec.TooLongFrameException;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Iterator;
+import java.util.List;
+
+/**
+ * Starts the requests of an {@link OrderedProtocol} and sends their responses in request order.
+ *
+ * <p>The connection is not read while a request that is not pipelined is in progress, or while the
+ * pipeline is full. A fast producer is therefore slowed by TCP before the broker has to reject its
+ * batches, even if it never waits for a response. Runs on the event loop.
+ */
+final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
+
+  /** Well below the bytes that one partition accepts before it throttles. */
+  static final int MAX_PIPELINE_BYTES = 4 << 20;
+
+  private record Slot(Exchange exchange, int requestBytes) {}
+
+  private final NettyConnection connection;
+  private final OrderedProtocol protocol;
+  private final Deque<Slot> slots = new ArrayDeque<>();
+  private long pipelineBytes;
+
+  OrderedDispatcher(NettyConnection connection, OrderedProtocol protocol) {
+    this.connection = connection;
+    this.protocol = protocol;
+  }
+
+  @Override
+  public void channelRead(ChannelHandlerContext ctx, Object message) {
+    ByteBuf frame = (ByteBuf) message;
+    try {
+      if (!connection.isClosing() && ctx.channel().isActive()) {
+        connection.requestStarted();
+        add(new Slot(protocol.handle(connection, frame.nioBuffer()), frame.readableBytes()));
+      }
+    } finally {
+      frame.release();
+    }
+  }
+
+  private void add(Slot slot) {
+    slots.add(slot);
+    pipelineBytes += slot.requestBytes;
+    if (isFull()) {
+      connection.pause(NettyConnection.ORDER);
+    }
+    slot.exchange
+        .response()
+        .whenComplete(
+            (response, failure) -> {
+              FatalErrorHandler.reportIfError(failure);
+              connection.runOnEventLoop(this::sendCompleted);
+            });
+  }
+
+  private boolean isFull() {
+    return !slots.isEmpty()
+        && (pipelineBytes >= MAX_PIPELINE_BYTES || !slots.getLast().exchange.pipelined());
+  }
+
+  /** Also runs after the connection has closed, when sending only releases the responses. */
+  private void sendCompleted() {
+    while (!slots.isEmpty() && slots.getFirst().exchange.response().isDone()) {
+      Slot slot = slots.remove();
+      pipelineBytes -= slot.requestBytes;
+      if (!slot.exchange.response().isCompletedExceptionally()) {
+        send(slot.exchange.response().join());
+      } else if (!connection.isClosing()) {
+        connection.closeAfter(
+            OutboundResponse.thenClose(Unpooled.EMPTY_BUFFER, CloseReason.REJECTED));
+      }
+    }
+    if (!isFull()) {
+      connection.resume(NettyConnection.ORDER);
+    }
+  }
+
+  private void send(Response response) {
+    if (connection.isClosing()) {
+      response.release().run();
+      return;
+    }
+    Iterator<ByteBuffer> buffers = response.buffers().iterator();
+    for (FetchSlice slice : response.slices()) {
+      connection.send(OutboundResponse.partial(Unpooled.wrappedBuffer(buffers.next()), slice));
+    }
+    ByteBuf tail = Unpooled.wrappedBuffer(buffers.next());
+    connection.send(OutboundResponse.of(tail, List.of(), response.release()));
+  }
+
+  @Override
+  public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
+    FatalErrorHandler.reportIfError(cause);
+    CloseReason reason = CloseReason.IO_ERROR;
+    if (cause instanceof TooLongFrameException) {
+      reason = CloseReason.FRAME_TOO_LARGE;
+      String text = "Closed the connection from " + connection.remote() + ": " + cause.getMessage();
+      connection.counters().errors.recordEvent("close " + reason, text);
+    } else if (!(cause instanceof IOException)) {
+      connection.counters().errors.record("Connection handling", cause);
+    }
+    connection.close(reason);
+  }
+}

@@ -1,0 +1,72 @@
+package io.millrace.broker.net;
+
+import io.netty.buffer.ByteBuf;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInboundHandlerAdapter;
+import io.netty.handler.codec.TooLongFrameException;
+import io.netty.util.ReferenceCountUtil;
+import java.nio.ByteBuffer;
+
+/**
+ * Splits a byte stream into frames with a 32-bit size prefix. Unlike Netty's decoder, it reports
+ * the pending size, so that the {@link InboundGate} can reserve a frame before it is allocated.
+ */
+final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
+
+  private final int maxFrameBytes;
+  private final ByteBuffer prefix = ByteBuffer.allocate(Integer.BYTES);
+  private ByteBuf frame;
+
+  SizePrefixDecoder(int maxFrameBytes) {
+    this.maxFrameBytes = maxFrameBytes;
+  }
+
+  /** Returns the full size of the partly received frame, or 0 if there is none. */
+  int pendingFrameBytes() {
+    return frame == null ? 0 : frame.maxCapacity();
+  }
+
+  @Override
+  public void channelRead(ChannelHandlerContext ctx, Object message) {
+    ByteBuf in = (ByteBuf) message;
+    try {
+      if (frame != null) {
+        frame.ensureWritable(frame.maxWritableBytes()); // The gate has reserved the memory by now.
+      }
+      while (frame != null || beginFrame(ctx, in)) {
+        frame.writeBytes(in, Math.min(in.readableBytes(), frame.maxWritableBytes()));
+        if (frame.maxWritableBytes() > 0) {
+          return;
+        }
+        ByteBuf complete = frame;
+        frame = null;
+        ctx.fireChannelRead(complete);
+      }
+    } finally {
+      in.release();
+    }
+  }
+
+  private boolean beginFrame(ChannelHandlerContext ctx, ByteBuf in) {
+    while (prefix.hasRemaining()) {
+      if (!in.isReadable()) {
+        return false;
+      }
+      prefix.put(in.readByte());
+    }
+    long size = Integer.toUnsignedLong(prefix.clear().getInt(0));
+    if (size > maxFrameBytes) {
+      throw new TooLongFrameException(
+          "the frame has %d bytes and max.frame.bytes is %d. Check the port and the protocol"
+              .formatted(size, maxFrameBytes));
+    }
+    frame = ctx.alloc().buffer((int) Math.min(size, in.readableBytes()), (int) size);
+    return true;
+  }
+
+  @Override
+  public void handlerRemoved(ChannelHandlerContext ctx) {
+    ReferenceCountUtil.release(frame);
+    frame = null;
+  }
+}
