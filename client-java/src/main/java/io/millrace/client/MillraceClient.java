@@ -17,11 +17,18 @@ import io.millrace.client.internal.dispatch.HandlerSubscription;
 import io.millrace.client.internal.dispatch.PollingConsumer;
 import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.produce.ProducerImpl;
+import io.millrace.client.internal.queue.PollingQueueConsumer;
+import io.millrace.client.internal.queue.QueueWorkers;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.queue.QueueConsumer;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueHandler;
+import io.millrace.client.queue.QueueMember;
+import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
@@ -66,6 +73,7 @@ public final class MillraceClient implements AutoCloseable {
   private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
   private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
   private final Set<GroupMember> consumers = ConcurrentHashMap.newKeySet();
+  private final Set<QueueMember> queueMembers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
   private final AtomicBoolean closeBegun = new AtomicBoolean();
   private final CountDownLatch closeDone = new CountDownLatch(1);
@@ -229,7 +237,46 @@ public final class MillraceClient implements AutoCloseable {
     return member;
   }
 
-  /** Returns the operations on topics, offsets and consumer groups. */
+  /** Returns a consumer of a queue's byte array records to poll. */
+  public QueueConsumer<byte[], byte[]> queueConsumer(QueueConsumerConfig config) {
+    return queueConsumer(config, Serdes.bytes(), Serdes.bytes());
+  }
+
+  /** Returns a consumer of a queue to poll. It leases no records before the first poll. */
+  public <K, V> QueueConsumer<K, V> queueConsumer(
+      QueueConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
+    checkOpen();
+    return register(
+        new PollingQueueConsumer<>(context, config, keySerde, valueSerde, queueMembers::remove));
+  }
+
+  /** Consumes a queue and calls the handler with byte array records. */
+  public QueueSubscription subscribeQueue(
+      QueueConsumerConfig config, QueueHandler<byte[], byte[]> handler) {
+    return subscribeQueue(config, Serdes.bytes(), Serdes.bytes(), handler);
+  }
+
+  /** Consumes a queue in the background and calls the handler on worker threads. */
+  public <K, V> QueueSubscription subscribeQueue(
+      QueueConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      QueueHandler<K, V> handler) {
+    checkOpen();
+    return register(
+        new QueueWorkers<>(context, config, keySerde, valueSerde, handler, queueMembers::remove));
+  }
+
+  private <M extends QueueMember> M register(M member) {
+    queueMembers.add(member);
+    if (closeBegun.get()) {
+      member.close(Duration.ZERO);
+      checkOpen();
+    }
+    return member;
+  }
+
+  /** Returns the operations on topics, offsets, consumer groups and queues. */
   public Admin admin() {
     return admin;
   }
@@ -261,6 +308,7 @@ public final class MillraceClient implements AutoCloseable {
     Deadline deadline = Deadline.after(timeoutMillis);
     try {
       consumers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
+      queueMembers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
       producers.forEach(producer -> producer.close(Duration.ofMillis(deadline.remainingMillis())));
       readers.forEach(Reader::close);
     } finally {

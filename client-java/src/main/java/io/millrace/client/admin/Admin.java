@@ -73,6 +73,9 @@ public interface Admin {
   /** Returns the operations on consumer groups. */
   GroupAdmin groups();
 
+  /** Returns the operations on queues. */
+  QueueAdmin queues();
+
   /**
    * The result of an offset lookup.
    *

@@ -1,15 +1,21 @@
 package io.millrace.client.producer;
 
+import io.millrace.client.errors.InvalidDelayException;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 
 /**
  * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
  * completes: the producer cannot copy them before it knows the topic's partitions.
  *
- * @param partition null to choose by the key's hash, as Kafka's default partitioner does. Records
- *     without a key go to one partition per batch (KIP-480).
+ * @param partition null to choose by the key's hash, as Kafka's default partitioner does. Without a
+ *     key, the message id is hashed. Records with neither go to one partition per batch (KIP-480).
  * @param key may be null
  * @param value may be null
  * @param timestampMillis milliseconds since the epoch, at most one day ahead; null for the send
@@ -41,11 +47,65 @@ public record ProducerRecord<K, V>(
     return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
   }
 
+  /** Replaces all headers, including a delay, TTL, priority or message id. */
   public ProducerRecord<K, V> withHeaders(List<Header> headers) {
     return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
   }
 
   public ProducerRecord<K, V> withTimestamp(long timestampMillis) {
     return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
+  }
+
+  /** Adds a header with a UTF-8 value, replacing any with the same name. */
+  public ProducerRecord<K, V> withHeader(String name, String text) {
+    List<Header> all = new ArrayList<>(headers);
+    all.removeIf(header -> header.key().equals(name));
+    TextHeaders.add(all, name, Checks.notNull(name, text));
+    return withHeaders(all);
+  }
+
+  /**
+   * Hides the record from queues for a time, counted from this call. Readers and consumer groups
+   * receive it at once.
+   *
+   * @throws InvalidDelayException unless the delay is from 0 to 30 days and shorter than the TTL
+   */
+  public ProducerRecord<K, V> withDelay(Duration delay) {
+    return withTime(
+        QueueHeaders.DELIVER_AT,
+        Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY));
+  }
+
+  /**
+   * Sets the time after which queues no longer deliver the record, counted from this call.
+   *
+   * @throws InvalidDelayException unless the time is positive and longer than the delay
+   */
+  public ProducerRecord<K, V> withTtl(Duration ttl) {
+    return withTime(
+        QueueHeaders.EXPIRES_AT, Checks.delay("ttl", ttl, Duration.ofMillis(1), Checks.FOREVER));
+  }
+
+  private ProducerRecord<K, V> withTime(String header, long millisFromNow) {
+    var result = withHeader(header, Long.toString(System.currentTimeMillis() + millisFromNow));
+    Long due = TextHeaders.number(result.headers, QueueHeaders.DELIVER_AT);
+    Long expiry = TextHeaders.number(result.headers, QueueHeaders.EXPIRES_AT);
+    if (due != null && expiry != null && expiry <= due) {
+      throw new InvalidDelayException(
+          "the record would expire " + (due - expiry) + " ms before it is due; use a longer ttl");
+    }
+    return result;
+  }
+
+  /** Sets the record's priority in queues. Key order takes precedence. Default: normal. */
+  public ProducerRecord<K, V> withPriority(Priority priority) {
+    return withHeader(
+        QueueHeaders.PRIORITY,
+        Checks.notNull("priority", priority).name().toLowerCase(Locale.ROOT));
+  }
+
+  /** Sets the id by which a queue with a deduplication window recognizes a repeated record. */
+  public ProducerRecord<K, V> withMessageId(String id) {
+    return withHeader(QueueHeaders.MESSAGE_ID, id);
   }
 }

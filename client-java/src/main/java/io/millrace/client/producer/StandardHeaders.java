@@ -2,12 +2,13 @@ package io.millrace.client.producer;
 
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
 import java.util.ArrayList;
 import java.util.List;
 
 /**
  * Conventional headers for deduplication and tracing. All are optional and stored as UTF-8 text.
- * The broker does not interpret them.
+ * The broker interprets only the message id, in queues with a deduplication window.
  *
  * @param messageId a unique id that consumers can use to detect redelivery
  * @param correlationId shared by all messages of one workflow
@@ -26,7 +27,7 @@ public record StandardHeaders(
     Long occurredAtMillis,
     String origin) {
 
-  public static final String MESSAGE_ID = "message-id";
+  public static final String MESSAGE_ID = QueueHeaders.MESSAGE_ID;
   public static final String CORRELATION_ID = "correlation-id";
   public static final String CAUSATION_ID = "causation-id";
   public static final String TYPE = "type";

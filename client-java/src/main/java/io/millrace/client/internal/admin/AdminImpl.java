@@ -6,6 +6,7 @@ import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -135,7 +136,7 @@ public final class AdminImpl implements Admin {
     return deliver(findTopic(name, context.newDeadline()).thenApply(Conversions::topic));
   }
 
-  private CompletableFuture<TopicInfo> findTopic(String name, Deadline deadline) {
+  CompletableFuture<TopicInfo> findTopic(String name, Deadline deadline) {
     var request = MetadataRequest.newBuilder().addTopics(Checks.topicName(name));
     return requests.toAnyBroker(
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), r -> topicIn(r, name));
@@ -206,7 +207,12 @@ public final class AdminImpl implements Admin {
     return groups;
   }
 
-  private <T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
+  @Override
+  public QueueAdmin queues() {
+    return new QueueAdminImpl(this);
+  }
+
+  <T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
     return context.callbacks().deliver(result);
   }
 }

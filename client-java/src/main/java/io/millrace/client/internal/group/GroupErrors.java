@@ -15,6 +15,8 @@ public final class GroupErrors {
   public static boolean isFatal(MillraceException error) {
     return switch (error.code()) {
       case MEMBER_FENCED,
+          WRONG_GROUP_TYPE,
+          UNKNOWN_QUEUE,
           INVALID_GROUP_NAME,
           INVALID_TOPIC_NAME,
           INVALID_SETTING,

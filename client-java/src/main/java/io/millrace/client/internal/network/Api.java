@@ -27,6 +27,15 @@ import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.PartitionDigestsResponse;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.ProduceResponse;
+import io.millrace.protocol.message.QueueCreateResponse;
+import io.millrace.protocol.message.QueueDeleteResponse;
+import io.millrace.protocol.message.QueueDescribeResponse;
+import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.QueueResolveResponse;
+import io.millrace.protocol.message.QueueSettleResponse;
+import io.millrace.protocol.message.QueueWhereResponse;
 import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupResponse;
@@ -123,6 +132,32 @@ public record Api<R extends Message>(
           ApiKind.GROUP_DELETE, GroupDeleteResponse.parser(), GroupDeleteResponse::getContext);
   public static final Api<GroupEraseResponse> GROUP_ERASE =
       new Api<>(ApiKind.GROUP_ERASE, GroupEraseResponse.parser(), GroupEraseResponse::getContext);
+  public static final Api<QueueCreateResponse> QUEUE_CREATE =
+      new Api<>(
+          ApiKind.QUEUE_CREATE, QueueCreateResponse.parser(), QueueCreateResponse::getContext);
+  public static final Api<QueueDeleteResponse> QUEUE_DELETE =
+      new Api<>(
+          ApiKind.QUEUE_DELETE, QueueDeleteResponse.parser(), QueueDeleteResponse::getContext);
+  public static final Api<QueueListResponse> QUEUE_LIST =
+      new Api<>(ApiKind.QUEUE_LIST, QueueListResponse.parser(), QueueListResponse::getContext);
+  public static final Api<QueueReceiveResponse> QUEUE_RECEIVE =
+      new Api<>(
+          ApiKind.QUEUE_RECEIVE, QueueReceiveResponse.parser(), QueueReceiveResponse::getContext);
+  public static final Api<QueueSettleResponse> QUEUE_SETTLE =
+      new Api<>(
+          ApiKind.QUEUE_SETTLE, QueueSettleResponse.parser(), QueueSettleResponse::getContext);
+  public static final Api<QueueDescribeResponse> QUEUE_DESCRIBE =
+      new Api<>(
+          ApiKind.QUEUE_DESCRIBE,
+          QueueDescribeResponse.parser(),
+          QueueDescribeResponse::getContext);
+  public static final Api<QueueWhereResponse> QUEUE_WHERE =
+      new Api<>(ApiKind.QUEUE_WHERE, QueueWhereResponse.parser(), QueueWhereResponse::getContext);
+  public static final Api<QueuePurgeResponse> QUEUE_PURGE =
+      new Api<>(ApiKind.QUEUE_PURGE, QueuePurgeResponse.parser(), QueuePurgeResponse::getContext);
+  public static final Api<QueueResolveResponse> QUEUE_RESOLVE =
+      new Api<>(
+          ApiKind.QUEUE_RESOLVE, QueueResolveResponse.parser(), QueueResolveResponse::getContext);
 
   /** How a request changes the cluster, which decides whether it is safe to retry. */
   public enum Effect {
@@ -136,6 +171,8 @@ public record Api<R extends Message>(
       case METADATA, LIST_OFFSETS, OFFSET_FETCH, GROUP_DESCRIBE, INIT_PRODUCER_ID -> Effect.NONE;
       // A repeated topic change could overwrite a later one by another client.
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC -> Effect.NON_IDEMPOTENT;
+      case QUEUE_LIST, QUEUE_DESCRIBE, QUEUE_WHERE -> Effect.NONE;
+      case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE, QUEUE_RESOLVE -> Effect.NON_IDEMPOTENT;
       default -> Effect.IDEMPOTENT;
     };
   }

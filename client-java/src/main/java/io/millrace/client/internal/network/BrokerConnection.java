@@ -196,7 +196,8 @@ final class BrokerConnection {
     // A large fetch response may outlast its timeout on a slow network, and a retry would be no
     // faster. Other requests still time out, because their callers may have to retry elsewhere.
     long remainingNanos = liveness.remainingNanos(request.timeoutMillis);
-    if (request.api == Api.FETCH && remainingNanos > 0 && isResponseArrivingSlowly()) {
+    boolean carriesRecords = request.api == Api.FETCH || request.api == Api.QUEUE_RECEIVE;
+    if (carriesRecords && remainingNanos > 0 && isResponseArrivingSlowly()) {
       startTimer(request, remainingNanos);
       return;
     }

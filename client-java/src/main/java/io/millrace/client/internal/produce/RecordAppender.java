@@ -1,15 +1,19 @@
 package io.millrace.client.internal.produce;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.millrace.client.errors.BufferFullException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
+import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.BatchWriter;
@@ -180,15 +184,16 @@ final class RecordAppender {
       boolean force) {
     checkSize(resolved, record, recordBytes);
     int count = resolved.queues().length;
-    boolean sticky = record.partition() == null && record.key() == null;
+    byte[] routingKey = routingKey(record);
+    boolean sticky = record.partition() == null && routingKey == null;
     int partition;
     if (record.partition() != null) {
       partition = record.partition();
       if (partition < 0 || partition >= count) {
         throw resolved.view().partitionError(partition);
       }
-    } else if (record.key() != null) {
-      partition = Murmur2.partition(record.key(), count);
+    } else if (routingKey != null) {
+      partition = Murmur2.partition(routingKey, count);
     } else {
       partition = route.sticky(leaders(resolved));
     }
@@ -226,6 +231,15 @@ final class RecordAppender {
         }
       }
     }
+  }
+
+  /** Queues deduplicate within a partition, so equal message ids must go to the same one. */
+  private static byte[] routingKey(ProducerRecord<byte[], byte[]> record) {
+    if (record.key() != null) {
+      return record.key();
+    }
+    String id = TextHeaders.text(record.headers(), QueueHeaders.MESSAGE_ID);
+    return id == null ? null : id.getBytes(UTF_8);
   }
 
   private TopicView leaders(TopicRoute.Resolved resolved) {

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.util;
 
+import io.millrace.client.errors.InvalidDelayException;
 import java.time.Duration;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -15,7 +16,7 @@ public final class Checks {
   /**
    * About 100 years. Longer durations are clamped, so that nanosecond deadlines cannot overflow.
    */
-  private static final Duration FOREVER = Duration.ofDays(36_500);
+  public static final Duration FOREVER = Duration.ofDays(36_500);
 
   private static final Pattern ILLEGAL_CHARACTER = Pattern.compile("[^a-zA-Z0-9._-]");
 
@@ -55,6 +56,17 @@ public final class Checks {
   public static Duration between(String name, Duration value, Duration min, Duration max) {
     millis(name, value, min.toMillis(), max.toMillis());
     return value;
+  }
+
+  /**
+   * Returns a duration of a queue record in milliseconds, or throws {@link InvalidDelayException}.
+   */
+  public static long delay(String name, Duration value, Duration min, Duration max) {
+    try {
+      return millis(name, value, min.toMillis(), max.toMillis());
+    } catch (IllegalArgumentException e) {
+      throw new InvalidDelayException(e.getMessage());
+    }
   }
 
   private static long toMillis(String name, Duration value) {

@@ -1,0 +1,145 @@
+package io.millrace.client.admin;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Creates, inspects and deletes queues.
+ *
+ * <pre>{@code
+ * QueueAdmin queues = client.admin().queues();
+ * queues.create(QueueSpec.of("mailer", "emails")).join();
+ * long backlog = queues.describe("mailer").join().counts().ready();
+ * }</pre>
+ *
+ * <p>Threading, timeouts and errors are as in {@link Admin}. A name that is not a queue's fails
+ * with the code UNKNOWN_QUEUE, or with WRONG_GROUP_TYPE if it is a consumer group's. A change is
+ * not retried once it may have taken effect.
+ */
+public interface QueueAdmin {
+
+  /**
+   * Creates a queue on an existing topic, and its dead-letter topic. Fails with the code
+   * QUEUE_EXISTS, WRONG_GROUP_TYPE, UNKNOWN_TOPIC, INVALID_FILTER or INVALID_SETTING.
+   */
+  CompletableFuture<Description> create(QueueSpec spec);
+
+  /** Lists all queues, sorted by name. */
+  CompletableFuture<List<QueueSpec>> list();
+
+  /** Returns a queue's settings and the counts of each partition. */
+  CompletableFuture<Description> describe(String queue);
+
+  /** Returns the state of one record. */
+  CompletableFuture<RecordStatus> where(String queue, int partition, long offset);
+
+  /**
+   * Delivers a record that blocks its key or waits for a retry now, with its attempts reset. Fails
+   * with the code REJECTED for any other record.
+   */
+  CompletableFuture<Void> retry(String queue, int partition, long offset);
+
+  /** Like {@link #retry}, but dead-letters the record, so that its key continues. */
+  CompletableFuture<Void> skip(String queue, int partition, long offset);
+
+  /**
+   * Discards all unfinished records and returns their number. They remain in the topic. After a
+   * failure, some partitions may have been purged.
+   */
+  CompletableFuture<Long> purge(String queue);
+
+  /** Deletes a queue and stops its consumers. The topic and the dead-letter topic remain. */
+  CompletableFuture<Void> delete(String queue);
+
+  /**
+   * The result of {@link #describe}.
+   *
+   * @param counts the sum over {@code partitions}
+   * @param errors one message for each partition that could not be read and is missing
+   */
+  record Description(
+      QueueSpec spec, Counts counts, List<PartitionStatus> partitions, List<String> errors) {}
+
+  /**
+   * The state of a queue in one partition.
+   *
+   * @param firstUnfinishedOffset the offset at which retention stops
+   * @param problem why delivery or dead-lettering is held up, or empty
+   * @param dead the first 100 records that count as {@link Counts#dead}
+   */
+  record PartitionStatus(
+      int partition,
+      Counts counts,
+      long firstUnfinishedOffset,
+      String problem,
+      List<RecordStatus> dead) {}
+
+  /**
+   * The current number of records in each {@link RecordState}, followed by totals since the queue
+   * was created.
+   *
+   * @param oldestAge the age of the oldest unfinished record, or zero
+   * @param redelivered deliveries after the first
+   * @param expired records that expired without a dead letter
+   * @param lost records that {@link Admin#deleteRecords} removed while they were unfinished
+   */
+  record Counts(
+      long ready,
+      long inFlight,
+      long delayed,
+      long blocked,
+      long dead,
+      Duration oldestAge,
+      long acked,
+      long redelivered,
+      long deadLettered,
+      long expired,
+      long filtered,
+      long duplicates,
+      long purged,
+      long lost) {
+
+    /** Returns the number of records that the queue has not finished with. */
+    public long unfinished() {
+      return ready + inFlight + delayed + blocked + dead;
+    }
+  }
+
+  /**
+   * The state of one record.
+   *
+   * @param key the first 256 bytes of an unfinished record's key as UTF-8, or empty
+   * @param until when the lease or the delay ends
+   * @param consumer the client id of the lease's holder, or empty
+   * @param reason why a dead record failed, or empty
+   */
+  record RecordStatus(
+      long offset,
+      RecordState state,
+      String key,
+      int attempts,
+      Optional<Instant> until,
+      String consumer,
+      String reason) {}
+
+  /** The states of a record in a queue. */
+  enum RecordState {
+    /** The offset has not been written yet. */
+    ABSENT,
+    /** The record waits for a consumer, or the leader has yet to examine it. */
+    READY,
+    /** The record is leased to a consumer. */
+    IN_FLIGHT,
+    /** The record waits for its delivery time or for a retry. */
+    DELAYED,
+    /** The record waits for an earlier record with the same key. */
+    BLOCKED,
+    /** The record has failed. It blocks its key, or is not yet in the dead-letter topic. */
+    DEAD,
+    /** The record was acknowledged, dead-lettered or skipped. */
+    FINISHED
+  }
+}

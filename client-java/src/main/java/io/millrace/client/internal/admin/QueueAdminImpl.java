@@ -1,0 +1,193 @@
+package io.millrace.client.internal.admin;
+
+import com.google.protobuf.Message;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.client.internal.metadata.RequestDriver;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueCreateRequest;
+import io.millrace.protocol.message.QueueDeleteRequest;
+import io.millrace.protocol.message.QueueDescribeRequest;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueListRequest;
+import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueuePurgeRequest;
+import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueResolveRequest;
+import io.millrace.protocol.message.QueueWhereRequest;
+import io.millrace.protocol.message.RequestContext;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+
+/**
+ * Implements {@link QueueAdmin}. Any broker knows a queue's definition, and the leaders of its
+ * topic know its records. The requests of one operation share a {@link Deadline}.
+ */
+final class QueueAdminImpl implements QueueAdmin {
+
+  private interface PartitionRequest {
+    Message build(RequestContext context, int partition);
+  }
+
+  private final AdminImpl admin;
+  private final ClientContext context;
+  private final RequestDriver requests;
+
+  QueueAdminImpl(AdminImpl admin) {
+    this.admin = admin;
+    this.context = admin.context;
+    this.requests = context.requests();
+  }
+
+  @Override
+  public CompletableFuture<Description> create(QueueSpec spec) {
+    var request =
+        QueueCreateRequest.newBuilder()
+            .setQueue(Checks.notNull("spec", spec).name())
+            .setTopic(spec.topic())
+            .setSettings(QueueConversions.settings(spec));
+    Deadline deadline = context.newDeadline();
+    // Describing a partition also fixes the offset at which the queue starts.
+    return admin.deliver(
+        toAnyBroker(Api.QUEUE_CREATE, deadline, ctx -> request.setContext(ctx).build())
+            .thenCompose(created -> describe(created.getQueue(), deadline)));
+  }
+
+  @Override
+  public CompletableFuture<List<QueueSpec>> list() {
+    return admin.deliver(
+        find("", context.newDeadline())
+            .thenApply(queues -> queues.stream().map(QueueConversions::spec).toList()));
+  }
+
+  @Override
+  public CompletableFuture<Description> describe(String queue) {
+    return withQueue(queue, this::describe);
+  }
+
+  private CompletableFuture<Description> describe(QueueInfo queue, Deadline deadline) {
+    var request = QueueDescribeRequest.newBuilder().setQueue(queue.getName());
+    PartitionRequest each = (ctx, p) -> request.setContext(ctx).setPartition(p).build();
+    return toAllLeaders(Api.QUEUE_DESCRIBE, queue, deadline, each)
+        .thenCompose(calls -> Futures.all(calls).handle((all, failure) -> calls))
+        .thenApply(calls -> QueueConversions.description(queue, calls));
+  }
+
+  @Override
+  public CompletableFuture<RecordStatus> where(String queue, int partition, long offset) {
+    Checks.atLeast("offset", offset, 0);
+    var request = QueueWhereRequest.newBuilder().setOffset(offset);
+    PartitionRequest one =
+        (ctx, p) -> request.setContext(ctx).setQueue(queue).setPartition(p).build();
+    return withQueue(
+        queue,
+        (info, deadline) ->
+            toLeader(Api.QUEUE_WHERE, info, partition, deadline, one)
+                .thenApply(response -> QueueConversions.status(response.getRecord())));
+  }
+
+  @Override
+  public CompletableFuture<Void> retry(String queue, int partition, long offset) {
+    return resolve(queue, partition, offset, false);
+  }
+
+  @Override
+  public CompletableFuture<Void> skip(String queue, int partition, long offset) {
+    return resolve(queue, partition, offset, true);
+  }
+
+  private CompletableFuture<Void> resolve(String queue, int partition, long offset, boolean skip) {
+    var request = QueueResolveRequest.newBuilder().setOffset(offset).setSkip(skip);
+    PartitionRequest one =
+        (ctx, p) -> request.setContext(ctx).setQueue(queue).setPartition(p).build();
+    return withQueue(
+        queue,
+        (info, deadline) ->
+            toLeader(Api.QUEUE_RESOLVE, info, partition, deadline, one).thenApply(done -> null));
+  }
+
+  @Override
+  public CompletableFuture<Long> purge(String queue) {
+    PartitionRequest each =
+        (ctx, p) ->
+            QueuePurgeRequest.newBuilder().setContext(ctx).setQueue(queue).setPartition(p).build();
+    return withQueue(
+        queue,
+        (info, deadline) ->
+            toAllLeaders(Api.QUEUE_PURGE, info, deadline, each)
+                .thenCompose(Futures::all)
+                .thenApply(
+                    all -> QueueConversions.sum(all.values(), QueuePurgeResponse::getPurged)));
+  }
+
+  @Override
+  public CompletableFuture<Void> delete(String queue) {
+    var request = QueueDeleteRequest.newBuilder().setQueue(Checks.groupName(queue));
+    return admin.deliver(
+        toAnyBroker(Api.QUEUE_DELETE, context.newDeadline(), ctx -> request.setContext(ctx).build())
+            .thenApply(done -> null));
+  }
+
+  private <T> CompletableFuture<T> withQueue(
+      String queue, BiFunction<QueueInfo, Deadline, CompletableFuture<T>> operation) {
+    Deadline deadline = context.newDeadline();
+    return admin.deliver(
+        find(Checks.groupName(queue), deadline)
+            .thenCompose(found -> operation.apply(found.get(0), deadline)));
+  }
+
+  private CompletableFuture<List<QueueInfo>> find(String nameOrEmpty, Deadline deadline) {
+    var request = QueueListRequest.newBuilder().setQueue(nameOrEmpty);
+    return toAnyBroker(Api.QUEUE_LIST, deadline, ctx -> request.setContext(ctx).build())
+        .thenApply(QueueListResponse::getQueuesList);
+  }
+
+  /** Later requests are served only by brokers whose metadata is as recent as this response. */
+  private <R extends Message> CompletableFuture<R> toAnyBroker(
+      Api<R> api, Deadline deadline, RequestDriver.Request request) {
+    return requests.toAnyBroker(
+        api,
+        deadline,
+        request,
+        response -> {
+          context.metadata().advanceIndex(api.context().apply(response).getMetadataIndex());
+          return response;
+        });
+  }
+
+  private <R extends Message> CompletableFuture<Map<Integer, CompletableFuture<R>>> toAllLeaders(
+      Api<R> api, QueueInfo queue, Deadline deadline, PartitionRequest request) {
+    return admin
+        .findTopic(queue.getTopic(), deadline)
+        .thenApply(
+            topic -> {
+              Map<Integer, CompletableFuture<R>> calls = new TreeMap<>();
+              for (int p = 0; p < topic.getPartitionsCount(); p++) {
+                calls.put(p, toLeader(api, queue, p, deadline, request));
+              }
+              return calls;
+            });
+  }
+
+  private <R extends Message> CompletableFuture<R> toLeader(
+      Api<R> api, QueueInfo queue, int partition, Deadline deadline, PartitionRequest request) {
+    var target = new TopicPartition(queue.getTopic(), partition);
+    var format =
+        new PartitionCall.Format<TopicPartition, R, R>(
+            api,
+            (ctx, entries) -> request.build(ctx, partition),
+            List::of,
+            response -> ErrorInfo.getDefaultInstance());
+    return requests.toLeaders(format, List.of(target), deadline, (tp, id) -> tp).get(target);
+  }
+}

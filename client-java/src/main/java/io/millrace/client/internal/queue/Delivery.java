@@ -1,0 +1,39 @@
+package io.millrace.client.internal.queue;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.util.Ticks;
+
+/**
+ * One delivery of a record to this consumer. Guarded by the session's lock; times are in {@link
+ * Ticks}.
+ */
+final class Delivery {
+  final ConsumerRecord<byte[], byte[]> record;
+  final long lease;
+  final int count;
+
+  /** When the record arrived or, once the application has it, when it was taken. */
+  long sinceNanos;
+
+  /** The client's estimate of when the lease ends. The leader has the last word. */
+  long expiresNanos;
+
+  boolean extending;
+  boolean settled;
+
+  Delivery(ConsumerRecord<byte[], byte[]> record, long lease, int count) {
+    this.record = record;
+    this.lease = lease;
+    this.count = count;
+  }
+
+  long bytes() {
+    return (record.key() == null ? 0L : record.key().length)
+        + (record.value() == null ? 0 : record.value().length);
+  }
+
+  @Override
+  public String toString() {
+    return "offset " + record.offset() + " of " + record.topicPartition();
+  }
+}

@@ -1,0 +1,68 @@
+package io.millrace.client.internal.queue;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.queue.QueueRecord;
+import io.millrace.client.serialization.Serde;
+import io.millrace.common.QueueHeaders;
+import io.millrace.protocol.message.SettleAction;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+
+/** A deserialized {@link Delivery}, as the application sees it. */
+record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecord<K, V> record)
+    implements QueueRecord<K, V> {
+
+  static <K, V> QueueRecord<K, V> deserialize(
+      QueueSession session, Delivery delivery, Serde<K> keys, Serde<V> values) {
+    var raw = delivery.record;
+    return new LeasedRecord<>(
+        session,
+        delivery,
+        raw.withKeyValue(keys.deserialize(raw.key()), values.deserialize(raw.value())));
+  }
+
+  @Override
+  public int deliveryCount() {
+    return delivery.count;
+  }
+
+  @Override
+  public CompletableFuture<Void> ack() {
+    return session.settle(delivery, Settler.ACK);
+  }
+
+  @Override
+  public CompletableFuture<Void> retry() {
+    return session.settle(delivery, Settler.RETRY);
+  }
+
+  @Override
+  public CompletableFuture<Void> retry(Duration delay) {
+    long millis = Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY);
+    return session.settle(delivery, Settler.RETRY.toBuilder().setMillis(millis).build());
+  }
+
+  @Override
+  public CompletableFuture<Void> release() {
+    return session.settle(delivery, Settler.RELEASE);
+  }
+
+  @Override
+  public CompletableFuture<Void> reject(String reason) {
+    return session.settle(
+        delivery,
+        Settler.failure(SettleAction.SETTLE_REJECT, Checks.notNull("reason", reason), ""));
+  }
+
+  @Override
+  public CompletableFuture<Void> extend(Duration timeout) {
+    long millis = Checks.delay("timeout", timeout, Duration.ofMillis(100), Duration.ofHours(12));
+    return session.settle(delivery, Settler.extension(millis));
+  }
+
+  @Override
+  public String toString() {
+    return delivery + ", attempt " + delivery.count;
+  }
+}

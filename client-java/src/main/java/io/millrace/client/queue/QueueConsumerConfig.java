@@ -1,0 +1,100 @@
+package io.millrace.client.queue;
+
+import io.millrace.client.errors.ErrorListener;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
+import java.time.Duration;
+import java.util.Properties;
+
+/**
+ * The settings of one consumer of a queue, documented by the {@link Builder}. Leases, retries and
+ * ordering are {@linkplain io.millrace.client.admin.QueueSpec settings of the queue}.
+ */
+public record QueueConsumerConfig(
+    String queue,
+    int workers,
+    int prefetch,
+    Duration maxLeaseExtension,
+    ErrorListener errorListener) {
+
+  public QueueConsumerConfig {
+    Checks.groupName(queue);
+    Checks.between("workers", workers, 1, 10_000);
+    Checks.between("prefetch", prefetch, 1, 100_000);
+    Checks.between("maxLeaseExtension", maxLeaseExtension, Duration.ZERO, Duration.ofDays(30));
+    Checks.notNull("errorListener", errorListener);
+  }
+
+  /** Returns a builder for a consumer of an existing queue. */
+  public static Builder builder(String queue) {
+    return new Builder(queue);
+  }
+
+  /**
+   * Reads the keys {@code queue} (required), {@code workers}, {@code prefetch.records} and {@code
+   * max.lease.extension.ms}, and ignores all others.
+   */
+  public static QueueConsumerConfig from(Properties properties) {
+    ConfigProperties source = new ConfigProperties(properties);
+    Builder builder = builder(source.required("queue"));
+    source
+        .integer("workers", builder::workers)
+        .integer("prefetch.records", builder::prefetch)
+        .millis("max.lease.extension.ms", builder::maxLeaseExtension);
+    return builder.build();
+  }
+
+  /** Builds a {@link QueueConsumerConfig}. Not thread-safe. */
+  public static final class Builder {
+    private final String queue;
+    private int workers = 1;
+    private Integer prefetch;
+    private Duration maxLeaseExtension = Duration.ofHours(1);
+    private ErrorListener errorListener = error -> {};
+
+    private Builder(String queue) {
+      this.queue = queue;
+    }
+
+    /** Sets the number of handler threads of a {@link QueueSubscription}. Default: 1. */
+    public Builder workers(int workers) {
+      this.workers = workers;
+      return this;
+    }
+
+    /**
+     * Sets the maximum number of unsettled records over all partitions, including those being
+     * processed. A small value shares slow jobs evenly between processes. Fast jobs need hundreds
+     * for full throughput. Default: two per worker.
+     */
+    public Builder prefetch(int prefetch) {
+      this.prefetch = prefetch;
+      return this;
+    }
+
+    /**
+     * Sets for how long a {@link QueueSubscription} extends a record's lease, so that a stuck
+     * handler cannot keep it forever. Default: 1 hour.
+     */
+    public Builder maxLeaseExtension(Duration maxLeaseExtension) {
+      this.maxLeaseExtension = maxLeaseExtension;
+      return this;
+    }
+
+    /** Sets a listener for a fatal error that stops the consumer. The error is also logged. */
+    public Builder errorListener(ErrorListener errorListener) {
+      this.errorListener = errorListener;
+      return this;
+    }
+
+    /** Throws {@link IllegalArgumentException} if a setting is out of range. */
+    public QueueConsumerConfig build() {
+      return new QueueConsumerConfig(
+          queue,
+          workers,
+          prefetch == null ? 2 * workers : prefetch,
+          maxLeaseExtension,
+          errorListener);
+    }
+  }
+}

@@ -1,0 +1,27 @@
+package io.millrace.client.queue;
+
+import io.millrace.common.MillraceException;
+import java.time.Duration;
+import java.util.Optional;
+
+/** The thread-safe operations that {@link QueueConsumer} and {@link QueueSubscription} share. */
+public interface QueueMember extends AutoCloseable {
+
+  /** Returns the error that currently prevents receiving from a leader and is being retried. */
+  Optional<MillraceException> lastError();
+
+  /** Calls {@link #close(Duration)} with a timeout of 30 seconds. */
+  @Override
+  default void close() {
+    close(Duration.ofSeconds(30));
+  }
+
+  /**
+   * Stops receiving and releases all unsettled records, so that other consumers get them at once.
+   * Running handlers may finish first. When called from a handler, this method returns immediately.
+   *
+   * @param timeout how long to wait for handlers and for confirmations. Handlers that are still
+   *     running are then interrupted, and releasing their records may take a few more seconds.
+   */
+  void close(Duration timeout);
+}

@@ -1,0 +1,69 @@
+package io.millrace.client.queue;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.errors.InvalidDelayException;
+import io.millrace.client.errors.LeaseLostException;
+import io.millrace.common.MillraceException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * A record that is leased to this consumer. No other consumer of the queue receives it until the
+ * lease ends.
+ *
+ * <p><em>Settle</em> the record once, with {@link #ack}, {@link #retry()}, {@link #release} or
+ * {@link #reject}. Any call after that throws {@link IllegalStateException}. If the lease expires
+ * first, the attempt counts as failed.
+ *
+ * <p>The methods are thread-safe and do not block; calls are sent in batches. A future completes on
+ * the client's callback thread when a majority of replicas has stored the change. It fails with
+ * {@link LeaseLostException} if the lease had ended, or with another {@link MillraceException}
+ * after the request timeout. Failures are also logged.
+ *
+ * @param <K> the key type
+ * @param <V> the value type
+ */
+public interface QueueRecord<K, V> {
+
+  /** Returns the record with its partition, offset, timestamp and headers. */
+  ConsumerRecord<K, V> record();
+
+  /** Returns the key, or null. */
+  default K key() {
+    return record().key();
+  }
+
+  /** Returns the value, or null. */
+  default V value() {
+    return record().value();
+  }
+
+  /** Returns the number of this attempt, starting at 1. Released deliveries are not counted. */
+  int deliveryCount();
+
+  /** Marks the record as processed. Once the future succeeds, it is never delivered again. */
+  CompletableFuture<Void> ack();
+
+  /** Fails this attempt. The record returns after the queue's backoff, if it has attempts left. */
+  CompletableFuture<Void> retry();
+
+  /**
+   * Like {@link #retry()}, with a specific delay.
+   *
+   * @throws InvalidDelayException unless the delay is from 0 to 30 days; the record stays unsettled
+   */
+  CompletableFuture<Void> retry(Duration delay);
+
+  /** Returns the record to the queue at once, without using up an attempt. */
+  CompletableFuture<Void> release();
+
+  /** Dead-letters the record without further attempts, or blocks its key if the queue does so. */
+  CompletableFuture<Void> reject(String reason);
+
+  /**
+   * Makes the lease end after {@code timeout}, counted from now.
+   *
+   * @throws InvalidDelayException unless the timeout is from 100 ms to 12 hours
+   */
+  CompletableFuture<Void> extend(Duration timeout);
+}

@@ -1,0 +1,31 @@
+package io.millrace.client.queue;
+
+import io.millrace.common.MillraceException;
+import java.time.Duration;
+
+/**
+ * A consumer of a queue that calls a {@link QueueHandler} on its own worker threads.
+ *
+ * <pre>{@code
+ * QueueConsumerConfig config = QueueConsumerConfig.builder("mailer").workers(8).build();
+ * QueueSubscription subscription =
+ *     client.subscribeQueue(config, Serdes.string(), Serdes.string(), job -> send(job.value()));
+ * Runtime.getRuntime().addShutdownHook(new Thread(subscription::close));
+ * subscription.awaitTermination(); // Workers are daemon threads.
+ * }</pre>
+ *
+ * <p>Leases are extended automatically, so the queue's lease time only determines how soon the
+ * records of a crashed process return. Broker failures and leader changes are retried internally.
+ */
+public interface QueueSubscription extends QueueMember {
+
+  /**
+   * Blocks until the subscription has been closed or has failed.
+   *
+   * @throws MillraceException after a fatal error, such as UNKNOWN_QUEUE or WRONG_GROUP_TYPE
+   */
+  void awaitTermination() throws InterruptedException;
+
+  /** Like {@link #awaitTermination()}, but returns false after the timeout. */
+  boolean awaitTermination(Duration timeout) throws InterruptedException;
+}
