@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.raft.ProposalCallback;
+import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.UnknownControlEntryException;
 import io.millrace.broker.state.message.LogStartEntry;
@@ -219,6 +220,39 @@ class PartitionTest {
     assertThat(fixture.raft.inFlight()).as("no TIME entry is due").isEqualTo(1);
     fixture.raft.commitAll();
     assertThat(restored.highWatermark()).isEqualTo(3);
+  }
+
+  @Test
+  void committedBarrierRejectsOldRoutingButAcknowledgesDuplicates() {
+    fixture.raft.lead(1);
+    appendRouted(fixture.partition, 0, 6);
+    fixture.partition.appendBarrier(9);
+    assertThat(appendRouted(fixture.partition, 1, 6).getNow(null).error().code())
+        .as("the barrier may still be lost")
+        .isEqualTo(ErrorCode.NOT_READY);
+    fixture.raft.commitAll();
+
+    Partition restored = fixture.newPartition();
+    restored.restore(fixture.partition.checkpoint(), fixture.raft.committed().size(), 1);
+    fixture.raft.attach(restored);
+    fixture.raft.lead(2);
+    assertThat(appendRouted(restored, 0, 6).getNow(null).duplicate()).isTrue();
+    assertThat(appendRouted(restored, 1, 6).getNow(null).error().code())
+        .isEqualTo(ErrorCode.STALE_PARTITION_COUNT);
+    appendRouted(restored, 1, 9);
+    appendRouted(restored, 2, 0);
+    restored.appendBarrier(9);
+    fixture.raft.commitAll();
+    assertThat(restored.highWatermark()).isEqualTo(3);
+    assertThat(restored.barriers()).isEqualTo(Barriers.NONE.with(9, 1));
+  }
+
+  private static CompletableFuture<AppendResult> appendRouted(
+      Partition partition, int sequence, int partitionCount) {
+    CompletableFuture<AppendResult> result = new CompletableFuture<>();
+    ByteBuffer batch = Batches.of(new BatchId(5, (short) 0, sequence, sequence), 20);
+    partition.append(batch, new AppendOptions(0, false, null, partitionCount), result::complete);
+    return result;
   }
 
   @Test

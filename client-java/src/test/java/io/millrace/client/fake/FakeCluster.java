@@ -133,6 +133,11 @@ public final class FakeCluster implements AutoCloseable {
     metadataIndex++;
   }
 
+  /** Returns the log end offset of each partition. */
+  public synchronized List<Long> endOffsets(String name) {
+    return topics.get(name).stream().map(partition -> partition.end).toList();
+  }
+
   public synchronized void addPartitions(String name, int count) {
     List<FakePartition> list = topics.get(name);
     FakePartition first = list.get(0);
@@ -140,6 +145,7 @@ public final class FakeCluster implements AutoCloseable {
       int leader = 1 + list.size() % brokers.size();
       list.add(new FakePartition(name, first.topicId, list.size(), first.maxRecordBytes, leader));
     }
+    list.forEach(partition -> partition.barrier = list.size());
     metadataIndex++;
   }
 

@@ -24,6 +24,7 @@ public final class FakePartition {
   final int maxRecordBytes;
   final FakeProducers producers = new FakeProducers();
   final List<ByteBuffer> batches = new ArrayList<>();
+  int barrier;
   int leader;
   long term = 1;
   long logStartOffset;
@@ -40,7 +41,7 @@ public final class FakePartition {
     this.leader = leader;
   }
 
-  ProduceResult produce(ByteBuffer batch, boolean resume, int statedCrc) {
+  ProduceResult produce(ByteBuffer batch, boolean resume, int statedCrc, int partitionCount) {
     BatchHeader header;
     try {
       header =
@@ -64,6 +65,10 @@ public final class FakePartition {
     if (decision.rejection() != null) {
       producers.rejected(header);
       return error(Errors.info(decision.rejection(), ""));
+    }
+    if (partitionCount < barrier) {
+      producers.rejected(header);
+      return error(Errors.info(ErrorCode.STALE_PARTITION_COUNT, ""));
     }
     ByteBuffer stored = ByteBuffer.allocate(batch.remaining());
     stored.put(batch.duplicate()).flip();

@@ -278,7 +278,7 @@ final class FakeRequests {
       } else if (p.leader != broker.id) {
         result = FakePartition.error(cluster.notLeader(p));
       } else {
-        result = p.produce(bytes, batch.getResume(), batch.getCrc());
+        result = p.produce(bytes, batch.getResume(), batch.getCrc(), batch.getPartitionCount());
       }
       response.addResults(injected == null ? result : FakePartition.error(injected));
     }

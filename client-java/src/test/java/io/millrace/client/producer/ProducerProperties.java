@@ -7,7 +7,9 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.Records;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.RecordView;
@@ -15,6 +17,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -26,6 +29,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.IntFunction;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.ForAll;
@@ -33,6 +37,7 @@ import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
 import net.jqwik.api.ShrinkingMode;
 import net.jqwik.api.constraints.IntRange;
+import net.jqwik.api.constraints.Size;
 import net.jqwik.api.lifecycle.AfterContainer;
 import net.jqwik.api.lifecycle.BeforeContainer;
 
@@ -105,6 +110,19 @@ class ProducerProperties {
     run.check();
   }
 
+  @Property(tries = 30, shrinking = ShrinkingMode.OFF)
+  void growthKeepsKeyOrderWithoutDuplicates(
+      @ForAll("faults") List<FaultType> faults,
+      @ForAll @Size(min = 1, max = 3) Set<@IntRange(max = 12) Integer> growAtRequests,
+      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
+      throws Exception {
+    Run run = new Run(faults, 30_000, recordsPerBatch);
+    run.growAtRequests = growAtRequests;
+    run.send(80, run::mixedRecord);
+    assertThat(run.failures).isEmpty();
+    run.checkGrowth();
+  }
+
   private static final class Run {
     private final String topic = "t" + TOPICS.incrementAndGet();
     private final List<FaultType> faults;
@@ -113,6 +131,10 @@ class ProducerProperties {
     private final AtomicInteger request = new AtomicInteger();
     private final List<CompletableFuture<RecordMetadata>> futures = new ArrayList<>();
     final Map<Integer, MillraceException> failures = new HashMap<>();
+    Set<Integer> growAtRequests = Set.of();
+
+    /** The end offsets at each growth, which adds one partition. */
+    private final List<List<Long>> barriers = new ArrayList<>();
 
     Run(List<FaultType> faults, int deliveryTimeoutMillis, int recordsPerBatch) {
       this.faults = faults;
@@ -122,6 +144,12 @@ class ProducerProperties {
 
     private Fault fault() {
       int n = request.getAndIncrement();
+      if (growAtRequests.contains(n)) {
+        synchronized (cluster) {
+          cluster.addPartitions(topic, 1);
+          barriers.add(cluster.endOffsets(topic));
+        }
+      }
       if (n >= faults.size()) {
         return Fault.NONE;
       }
@@ -163,7 +191,50 @@ class ProducerProperties {
       };
     }
 
+    /** Of every eight records, one has no key and one has an explicit partition. */
+    ProducerRecord<byte[], byte[]> mixedRecord(int i) {
+      byte[] key = i % 8 == 0 ? null : new byte[] {(byte) (i % 8)};
+      List<Header> headers = List.of(new Header("h" + i, null));
+      return new ProducerRecord<>(
+          topic, i % 8 == 1 ? 1 : null, key, new byte[120], headers, (long) i);
+    }
+
+    void checkGrowth() {
+      assertThat(cluster.endOffsets(topic).stream().mapToLong(end -> end).sum())
+          .isEqualTo(futures.size());
+      Map<Byte, List<RecordMetadata>> byKey = new HashMap<>();
+      for (int i = 0; i < futures.size(); i++) {
+        var sent = mixedRecord(i);
+        RecordMetadata ack = futures.get(i).join();
+        RecordView stored = cluster.records(topic, ack.partition()).get((int) ack.offset());
+        assertThat(stored.timestamp()).isEqualTo(i);
+        assertThat(stored.key()).isEqualTo(sent.key());
+        assertThat(stored.headers()).isEqualTo(sent.headers());
+        if (sent.key() != null) {
+          int hashed = Murmur2.partition(sent.key(), partitionCountAt(ack));
+          assertThat(ack.partition()).isEqualTo(sent.partition() == null ? hashed : 1);
+          byKey.computeIfAbsent(sent.key()[0], key -> new ArrayList<>()).add(ack);
+        }
+      }
+      var order =
+          Comparator.comparingInt(this::partitionCountAt).thenComparingLong(RecordMetadata::offset);
+      byKey.values().forEach(acks -> assertThat(acks).isSortedAccordingTo(order));
+    }
+
+    private int partitionCountAt(RecordMetadata ack) {
+      int p = ack.partition();
+      synchronized (cluster) {
+        return PARTITIONS
+            + (int)
+                barriers.stream().filter(b -> p >= b.size() || b.get(p) <= ack.offset()).count();
+      }
+    }
+
     void send(int records) throws Exception {
+      send(records, i -> Records.to(topic, i % PARTITIONS, String.format("%04d", i) + FILLER));
+    }
+
+    void send(int records, IntFunction<ProducerRecord<byte[], byte[]>> record) throws Exception {
       cluster.createTopic(topic, PARTITIONS);
       cluster.script((broker, kind, r) -> kind == ApiKind.PRODUCE ? fault() : Fault.NONE);
       ClientConfig config =
@@ -180,8 +251,7 @@ class ProducerProperties {
                       .deliveryTimeout(Duration.ofMillis(deliveryTimeoutMillis))
                       .build())) {
         for (int i = 0; i < records; i++) {
-          futures.add(
-              producer.send(Records.to(topic, i % PARTITIONS, String.format("%04d", i) + FILLER)));
+          futures.add(producer.send(record.apply(i)));
           if (i % 7 == 6) {
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(3));
           }

@@ -64,6 +64,9 @@ public final class GroupDiagnosis {
     }
     List<GroupMemberInfo> members = members();
     addOwner(each, members, reasons);
+    if (!each.getHold().isEmpty()) {
+      reasons.add(each.getHold());
+    }
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
       long above = each.getProcessedList().stream().mapToLong(r -> r.getEnd() - r.getFirst()).sum();

@@ -1,0 +1,68 @@
+package io.millrace.broker.cluster.metadata;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.Commands;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.CleanupPolicy;
+import io.millrace.protocol.message.TopicChanges;
+import java.util.List;
+import java.util.UUID;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+class GrowthTransitionsTest {
+  private static final UUID ID = new UUID(1, 1);
+
+  private MetadataState state = MetadataState.EMPTY;
+
+  @BeforeEach
+  void startGrowing() {
+    apply(Commands.register(1));
+    apply(Commands.create("t", ID, List.of(List.of(1))));
+    assertThat(addOne(2)).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void onlyOneGrowthRunsAtATime() {
+    assertThat(addOne(2)).isEqualTo(ErrorCode.NONE);
+    assertThat(addOne(3)).isEqualTo(ErrorCode.REJECTED);
+    assertThat(state.topic(ID).partitions()).hasSize(2);
+    assertThat(state.topic(ID).settings().getPartitions()).isEqualTo(1);
+  }
+
+  @Test
+  void delayedCommandsDoNotAffectALaterGrowth() {
+    apply(MetadataCommands.publishPartitions(ID, 2));
+    assertThat(addOne(4)).isEqualTo(ErrorCode.NOT_READY);
+    addOne(3);
+    apply(MetadataCommands.publishPartitions(ID, 2));
+    assertThat(state.topic(ID).pendingPartitions()).isEqualTo(1);
+    assertThat(state.topic(ID).previousCounts()).containsExactly(1, 2);
+  }
+
+  @Test
+  void grownTopicCannotBeCompacted() {
+    var compact = TopicChanges.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);
+    assertThat(apply(Commands.alter("t", ID, compact.build())))
+        .isEqualTo(ErrorCode.INVALID_SETTING);
+  }
+
+  private ErrorCode addOne(int total) {
+    var command =
+        Commands.alter("t", ID, TopicChanges.newBuilder().setPartitions(total).build()).toBuilder();
+    command
+        .getAlterTopicBuilder()
+        .addAddedBuilder()
+        .addAllReplicas(MetadataCommands.assign(state, List.of(1)));
+    return apply(command.build());
+  }
+
+  /** Also passes the state through a checkpoint. */
+  private ErrorCode apply(MetadataCommand command) {
+    MetadataState.Step step = state.apply(state.index() + 1, command);
+    state = MetadataState.ofImage(step.state().image());
+    return MetadataResults.code(step.result());
+  }
+}
