@@ -22,10 +22,9 @@ import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
-import io.millrace.broker.net.NetworkCounters;
+import io.millrace.broker.net.NetworkMetrics;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -49,19 +48,17 @@ final class ApiLayer {
   private final RaftLayer raft;
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
-  private final GroupRetention groupRetention;
 
   ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions) {
     this.context = context;
     this.raft = raft;
     this.cluster = cluster;
     this.partitions = partitions;
-    groupRetention = new GroupRetention(cluster.metadata, partitions.local);
     server =
         new NettyServer(
             NetworkConfig.from(context.config),
             routes,
-            new NetworkCounters(),
+            new NetworkMetrics(context.meters),
             context.executors,
             raft.network.faults(),
             context.credentials.tls());
@@ -69,15 +66,11 @@ final class ApiLayer {
         new StatusReport(
             raft.metadataGroup,
             raft.replicas,
-            raft.transport,
             partitions.local,
-            partitions.environment,
-            partitions.fetches,
-            groupRetention,
             context.diskSpace,
             raft.peers::notUp,
             partitions.raftGroups::progress,
-            server::gauges);
+            context.meters);
     ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
     decompression = new DecompressionQueue(context.decompressionPool, queued);
     var producerIds = new ProducerIds(context.self.id(), cluster.metadata);
@@ -122,7 +115,7 @@ final class ApiLayer {
             caughtUp,
             cluster.leaders,
             partitions.local,
-            groupRetention,
+            context.events,
             context.timer,
             context.readPool,
             LIMITS)
@@ -163,7 +156,8 @@ final class ApiLayer {
             cluster.metadata,
             raft.replicas,
             partitions.raftGroups,
-            source);
+            source,
+            context.events);
     new AdminApis(
             context.self,
             Broker.VERSION,

@@ -11,6 +11,7 @@ import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.monitor.Readiness;
+import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
@@ -49,6 +50,10 @@ public final class BrokerServices {
   /** Returns the registry for metrics. Their names start with {@code millrace.}. */
   public CompositeMeterRegistry meters() {
     return context.meters;
+  }
+
+  public Sampler sampler() {
+    return monitor.sampler;
   }
 
   public EventLog events() {

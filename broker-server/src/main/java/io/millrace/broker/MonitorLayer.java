@@ -1,16 +1,31 @@
 package io.millrace.broker;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.Meters;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.monitor.ClusterEvents;
+import io.millrace.broker.monitor.GroupMetrics;
 import io.millrace.broker.monitor.Readiness;
+import io.millrace.broker.monitor.ReplicationMetrics;
+import io.millrace.broker.monitor.Sampler;
+import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.raft.transport.RaftTransport;
+import io.millrace.broker.replica.repair.Scrubber;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /** Wires the readiness check, the events and the metrics that observe the other layers. */
 final class MonitorLayer {
 
   final Readiness readiness;
+  final Sampler sampler;
+
+  private final MeterRegistry meters;
 
   MonitorLayer(
       BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions) {
+    meters = context.meters;
     BooleanSupplier replicasOpen =
         () ->
             cluster.registrar.isCaughtUp(partitions.reconciler.lastReconciled())
@@ -30,5 +45,68 @@ final class MonitorLayer {
             context.meters);
     raft.metadataGroup.addListener(events);
     cluster.leaders.addListener(events);
+
+    sampler = new Sampler(meters);
+    sampler.addSource(new GroupMetrics(sampler, raft.metadataGroup, partitions.local)::sample);
+    sampler.addSource(
+        new ReplicationMetrics(
+                sampler, raft.metadataGroup, raft.replicas, cluster.leaders, raft.peers)
+            ::sample);
+    trackTopics(raft.metadataGroup, partitions.environment.metrics());
+    registerHealth(raft, context.diskSpace);
+    registerMemory(partitions);
+  }
+
+  private void trackTopics(MetadataGroup metadata, PartitionMetrics traffic) {
+    Runnable removeDeleted =
+        () -> traffic.retainTopics(name -> metadata.state().topic(name) != null);
+    metadata.addListener(removeDeleted::run);
+    // A request that completes after the deletion registers the counters again.
+    sampler.addSource(removeDeleted);
+  }
+
+  private void registerHealth(RaftLayer raft, DiskSpace disk) {
+    gauge(
+        "millrace.ready", "1 if the broker is ready", () -> readiness.problems().isEmpty() ? 1 : 0);
+    gauge("millrace.peers.down", "Unreachable brokers", () -> raft.peers.notUp().size());
+    gauge("millrace.replicas.offline", "Local replicas not running", raft.replicas::offlineCount);
+    gauge("millrace.disk.free.bytes", "Free space for the data directory", disk::freeBytes);
+    gauge("millrace.disk.low.bytes", "Free space required for writes", disk.limits()::lowBytes);
+    gauge(
+        "millrace.clock.skew.seconds",
+        "Distance from the median clock of the cluster",
+        () -> raft.network.clock().skewMillis() / 1e3);
+    Scrubber scrubber = raft.replicas.scrubber();
+    Meters.counter(
+        meters, "millrace.scrub.bytes", "Bytes scanned", scrubber, Scrubber::checkedBytes);
+    Meters.counter(
+        meters,
+        "millrace.scrub.corrupt.segments",
+        "Corrupt segments found",
+        scrubber,
+        Scrubber::corruptSegments);
+    Meters.counter(
+        meters,
+        "millrace.raft.messages",
+        "Raft requests received",
+        raft.transport,
+        RaftTransport::parsedCount);
+  }
+
+  private void registerMemory(PartitionLayer partitions) {
+    Meters.budget(meters, "append", partitions.environment.appendBudget());
+    Meters.budget(meters, "groups", partitions.environment.groupBudget());
+    Meters.budget(meters, "fetch", partitions.fetches.responseBudget());
+    gauge("millrace.fetches.waiting", "Long polls in progress", partitions.fetches::waiting);
+    gauge("millrace.fetches.waiting.limit", "Limit on long polls", partitions.fetches::maxWaiting);
+    Runtime jvm = Runtime.getRuntime();
+    gauge(
+        "millrace.jvm.heap.used.bytes",
+        "Heap in use, including garbage",
+        () -> jvm.totalMemory() - jvm.freeMemory());
+  }
+
+  private void gauge(String name, String help, Supplier<Number> value) {
+    Meters.gauge(meters, name, help, value);
   }
 }

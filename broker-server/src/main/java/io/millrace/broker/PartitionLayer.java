@@ -13,8 +13,8 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.partition.FetchCoordinator;
-import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
@@ -53,7 +53,8 @@ final class PartitionLayer {
             context.diskSpace,
             new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
             PartitionEnvironment.defaultGroupBudget(),
-            new PartitionCounters(),
+            new PartitionMetrics(context.meters),
+            context.events,
             executors.fatalErrorHandler());
     var directories =
         new ReplicaDirectories(
@@ -75,7 +76,7 @@ final class PartitionLayer {
             context.readPool,
             new ByteBudget(config.get(BrokerConfig.FETCH_RESPONSE_BYTES)),
             FetchCoordinator.DEFAULT_MAX_WAITING,
-            environment.counters());
+            environment.metrics());
 
     transfers = new LeaderTransfers(executors, local, replicas, raft.peers::canLead);
     raftGroups =

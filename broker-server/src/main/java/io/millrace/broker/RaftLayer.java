@@ -90,7 +90,8 @@ final class RaftLayer {
                 RaftSettings.from(config),
                 context.diskSpace,
                 directory.unsyncedBytesMayBeLost()),
-            replicaLocator);
+            replicaLocator,
+            context.meters);
     metadataReplica =
         new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);
     peers =

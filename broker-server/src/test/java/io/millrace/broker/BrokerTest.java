@@ -103,7 +103,9 @@ class BrokerTest {
         assertThat(status.getMetadataLeader()).isEqualTo(1);
         assertThat(status.getReplicas(0).getGroup()).isEqualTo("meta");
         assertThat(status.getDisk().getFreeBytes()).isPositive();
-        assertThat(status.getGaugesList()).extracting(Gauge::getName).contains("net.connections");
+        assertThat(status.getGaugesList())
+            .extracting(Gauge::getName)
+            .contains("millrace.connections");
       }
     }
     assertThat(fatalError).isNotDone();

@@ -191,7 +191,7 @@ class GroupsIT {
         (System.nanoTime() - started) / 1_000_000_000,
         acks.size(),
         ledger.handled());
-    assertThat(gauge("credit_exceeded")).isZero();
+    assertThat(gauge("millrace.fetches.over.credit")).isZero();
   }
 
   private long gauge(String name) {
@@ -596,12 +596,6 @@ class GroupsIT {
         .isEqualTo(listed.lagRecords());
     assertThat(listed.retentionLeft().orElseThrow().toMillis())
         .isBetween(hour - WAIT_MILLIS, hour - 1);
-    List<Gauge> gauges = cluster.broker(cluster.leaderOf(TOPIC, 0)).gauges();
-    // Expect gauges for any 100 groups, which are equally urgent, plus the overall minimum.
-    assertThat(gauges)
-        .filteredOn(gauge -> gauge.getName().startsWith("groups.retention.left.millis"))
-        .hasSize(101)
-        .allSatisfy(gauge -> assertThat(gauge.getUsed()).isBetween(hour - WAIT_MILLIS, hour - 1));
   }
 
   private Map<String, Long> terms() {

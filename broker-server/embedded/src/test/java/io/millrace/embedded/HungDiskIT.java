@@ -107,7 +107,7 @@ class HungDiskIT extends DiskFaultCluster {
 
   private long unwrittenBytes(int broker) {
     return cluster.broker(broker).gauges().stream()
-        .filter(gauge -> gauge.getName().equals("append.inflight.bytes"))
+        .filter(gauge -> gauge.getName().equals("millrace.budget.used.bytes,budget=append"))
         .mapToLong(Gauge::getUsed)
         .sum();
   }

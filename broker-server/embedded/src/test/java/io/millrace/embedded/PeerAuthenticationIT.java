@@ -131,9 +131,9 @@ class PeerAuthenticationIT {
       stranger.write(new byte[] {22, 3, 1, 2, 0});
       assertThat(stranger.isClosed()).isTrue();
     }
-    assertThat(gauge(1, "raft.messages.in")).isZero();
-    assertThat(gauge(1, "net.closed.unauthenticated")).isEqualTo(2);
-    assertThat(gauge(1, "net.closed.garbage")).isEqualTo(1);
+    assertThat(gauge(1, "millrace.raft.messages")).isZero();
+    assertThat(gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED")).isEqualTo(2);
+    assertThat(gauge(1, "millrace.connections.closed,reason=GARBAGE")).isEqualTo(1);
     assertThat(status(1).getReplicas(0).getTerm()).isEqualTo(term);
 
     try (RawClient broker = connect(1)) {
@@ -141,7 +141,7 @@ class PeerAuthenticationIT {
       broker.send(ApiKind.RAFT, 3, vote, new byte[50]);
       broker.read();
     }
-    assertThat(gauge(1, "raft.messages.in")).isEqualTo(1);
+    assertThat(gauge(1, "millrace.raft.messages")).isEqualTo(1);
     assertThat(status(1).getReplicas(0).getTerm()).isEqualTo(term);
   }
 
@@ -157,7 +157,7 @@ class PeerAuthenticationIT {
 
     await()
         .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)
-        .until(() -> gauge(1, "net.closed.unauthenticated") > 3);
+        .until(() -> gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED") > 3);
     assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(2).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(3).knowsPeer(1)).isFalse();
@@ -221,7 +221,7 @@ class PeerAuthenticationIT {
     await()
         .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)
         .ignoreExceptions() // The new address takes a moment to propagate.
-        .until(() -> gauge(1, "net.closed.tls") > 3);
+        .until(() -> gauge(1, "millrace.connections.closed,reason=TLS") > 3);
     assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(3).knowsPeer(1)).isFalse();
     produce("orders", 100);

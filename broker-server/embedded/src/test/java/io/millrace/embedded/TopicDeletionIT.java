@@ -73,7 +73,7 @@ class TopicDeletionIT {
     return cluster.ids().stream()
         .map(id -> ClusterOperations.of(client.admin()).brokerStatus(id).join())
         .flatMap(status -> status.getGaugesList().stream())
-        .filter(gauge -> gauge.getName().equals("net.accepted"))
+        .filter(gauge -> gauge.getName().equals("millrace.connections.accepted"))
         .mapToLong(Gauge::getUsed)
         .sum();
   }

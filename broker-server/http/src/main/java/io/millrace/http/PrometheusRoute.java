@@ -58,6 +58,7 @@ final class PrometheusRoute implements Route, AutoCloseable {
 
   @Override
   public synchronized Response handle(Request request) {
+    broker.sampler().sample();
     return new Response(200, CONTENT_TYPE, prometheus.scrape().getBytes(UTF_8));
   }
 

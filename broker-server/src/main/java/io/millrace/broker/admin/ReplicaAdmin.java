@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.raft.GroupMembers;
 import io.millrace.broker.raft.Replica;
@@ -61,6 +62,7 @@ public final class ReplicaAdmin {
   private final ReplicaManager replicas;
   private final LocalRaftGroups groups;
   private final ReplicaSource source;
+  private final EventLog events;
 
   public ReplicaAdmin(
       LocalBroker identity,
@@ -68,7 +70,8 @@ public final class ReplicaAdmin {
       MetadataService metadata,
       ReplicaManager replicas,
       LocalRaftGroups groups,
-      ReplicaSource source) {
+      ReplicaSource source,
+      EventLog events) {
     this.clusterId = identity.clusterId();
     this.brokerId = identity.id();
     this.metadataGroup = metadataGroup;
@@ -76,6 +79,7 @@ public final class ReplicaAdmin {
     this.replicas = replicas;
     this.groups = groups;
     this.source = source;
+    this.events = events;
   }
 
   /** Quarantines the local replica and starts a resync, if the other replicas form a majority. */
@@ -90,6 +94,7 @@ public final class ReplicaAdmin {
     transferIfLeader(id, awaitInSyncMajority(id, assignment));
     awaitInSyncMajority(id, assignment); // A replica may have failed during the transfer.
     replicas.rebuild(id.groupName());
+    events.add(EventLog.Kind.ADMIN, "Rebuilding %s on broker %s", nameOf(id), brokerId);
     return RebuildReplicaResponse.getDefaultInstance();
   }
 
@@ -177,6 +182,11 @@ public final class ReplicaAdmin {
     }
     if (request.getExecute()) {
       repair.permitLoss(request.getAcceptLossFrom());
+      events.add(
+          EventLog.Kind.ADMIN,
+          "Allowed the salvage of %s to discard records from offset %s",
+          request.getGroup(),
+          request.getAcceptLossFrom());
     }
     return plan;
   }

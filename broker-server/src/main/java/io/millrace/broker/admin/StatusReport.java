@@ -1,18 +1,16 @@
 package io.millrace.broker.admin;
 
 import com.alipay.sofa.jraft.core.State;
+import io.micrometer.core.instrument.Meter;
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
-import io.millrace.broker.group.GroupRetention;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.protocol.message.DiskLevel;
@@ -25,11 +23,8 @@ import io.millrace.protocol.message.SegmentStatus;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Collects the replica states and gauges for a broker status response.
@@ -39,22 +34,11 @@ import org.slf4j.LoggerFactory;
 public record StatusReport(
     MetadataGroup metadataGroup,
     ReplicaManager replicas,
-    RaftTransport peerRequests,
     LocalPartitions partitions,
-    PartitionEnvironment environment,
-    FetchCoordinator fetches,
-    GroupRetention groupRetention,
     DiskSpace diskSpace,
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
-    Supplier<List<Gauge>> networkGauges) {
-
-  private static final Logger LOG = LoggerFactory.getLogger(StatusReport.class);
-
-  /** Only the consumer groups closest to losing records to retention get their own gauge. */
-  static final int MAX_GROUP_GAUGES = 100;
-
-  static final String RETENTION_LEFT = "groups.retention.left.millis";
+    MeterRegistry meters) {
 
   /** Returns the metadata leader's broker id, or 0 if it is unknown. */
   public int metadataLeader(int localBrokerId) {
@@ -174,44 +158,23 @@ public record StatusReport(
     };
   }
 
+  /**
+   * Returns the broker-wide metrics, named like {@code millrace.connections.closed,reason=TLS}. A
+   * timer reports its count. Series of topics and groups are left out to keep the response small.
+   */
   public List<Gauge> gauges() {
-    List<Gauge> gauges = new ArrayList<>(networkGauges.get());
-    gauges.add(
-        gauge(
-            "append.inflight.bytes",
-            environment.appendBudget().used(),
-            environment.appendBudget().limit()));
-    gauges.add(
-        gauge(
-            "fetch.response.bytes",
-            fetches.responseBudget().used(),
-            fetches.responseBudget().limit()));
-    gauges.add(
-        gauge("groups.bytes", environment.groupBudget().used(), environment.groupBudget().limit()));
-    gauges.add(gauge("fetch.waiting", fetches.waiting(), fetches.maxWaiting()));
-    gauges.add(gauge("scrub.bytes", replicas.scrubber().checkedBytes(), 0));
-    gauges.add(gauge("scrub.corrupt.segments", replicas.scrubber().corruptSegments(), 0));
-    gauges.add(gauge("clock.off.millis", environment.clock().skewMillis(), 0));
-    gauges.add(gauge("raft.messages.in", peerRequests.parsedCount(), 0));
-    Runtime jvm = Runtime.getRuntime();
-    // Includes uncollected garbage.
-    gauges.add(gauge("jvm.heap.bytes", jvm.totalMemory() - jvm.freeMemory(), jvm.maxMemory()));
-    addRetention(groupRetention.leftMillis(), gauges);
-    environment.counters().snapshot().forEach((name, value) -> gauges.add(gauge(name, value, 0)));
-    return gauges;
+    return meters.getMeters().stream()
+        .filter(
+            meter -> meter.getId().getTag("topic") == null && meter.getId().getTag("group") == null)
+        .map(StatusReport::toGauge)
+        .toList();
   }
 
-  /** Adds the time until retention overtakes each consumer group, and the minimum (-1 if none). */
-  static void addRetention(Map<String, Long> leftMillis, List<Gauge> gauges) {
-    List<Map.Entry<String, Long>> soonest =
-        leftMillis.entrySet().stream()
-            .sorted(Map.Entry.comparingByValue())
-            .limit(MAX_GROUP_GAUGES)
-            .toList();
-    long first = soonest.isEmpty() ? -1 : soonest.get(0).getValue();
-    gauges.add(gauge(RETENTION_LEFT, first, 0));
-    soonest.forEach(
-        group -> gauges.add(gauge(RETENTION_LEFT + "." + group.getKey(), group.getValue(), 0)));
+  private static Gauge toGauge(Meter meter) {
+    StringBuilder name = new StringBuilder(meter.getId().getName());
+    meter.getId().getTags().forEach(tag -> name.append("," + tag.getKey() + "=" + tag.getValue()));
+    long value = (long) meter.measure().iterator().next().getValue();
+    return Gauge.newBuilder().setName(name.toString()).setUsed(value).build();
   }
 
   public DiskStatus disk() {
@@ -231,9 +194,5 @@ public record StatusReport(
 
   public List<Integer> unreachedPeers() {
     return downPeers.get();
-  }
-
-  private static Gauge gauge(String name, long used, long limit) {
-    return Gauge.newBuilder().setName(name).setUsed(used).setLimit(limit).build();
   }
 }

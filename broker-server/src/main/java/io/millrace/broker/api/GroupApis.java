@@ -3,7 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.group.GroupRetention;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
@@ -31,6 +31,7 @@ import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
 import io.millrace.protocol.message.GroupResetRequest;
+import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
@@ -58,7 +59,7 @@ public record GroupApis(
     BooleanSupplier caughtUp,
     LeaderDirectory leaders,
     PartitionLookup partitions,
-    GroupRetention retention,
+    EventLog events,
     Timer timer,
     Executor readers,
     RequestLimits limits) {
@@ -95,7 +96,14 @@ public record GroupApis(
   private void reset(RequestContext request, Responder responder) {
     GroupResetRequest header = request.header(GroupResetRequest.parser());
     checkName(header.getGroup());
-    coordinator.reset(header, responder::respond);
+    coordinator.reset(
+        header,
+        response -> {
+          if (header.getFinished() == 0 && response instanceof GroupResetResponse reset && reset.getFenceEpoch() != 0) {
+            events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", header.getGroup());
+          }
+          responder.respond(response);
+        });
   }
 
   private void delete(RequestContext request, Responder responder) {
@@ -256,7 +264,9 @@ public record GroupApis(
   }
 
   private OffsetFetchResult readOffsets(String group, Partition partition) {
-    return PartitionMessages.readOffsets(partition, group, retention.millisOf(partition));
+    TopicEntry topic = metadata.state().topic(partition.id().topicId());
+    long retentionMillis = topic == null ? 0 : topic.settings().getRetentionMillis();
+    return PartitionMessages.readOffsets(partition, group, retentionMillis);
   }
 
   private OffsetFetchResult offsetError(OffsetFetchPartition item, ErrorInfo error) {

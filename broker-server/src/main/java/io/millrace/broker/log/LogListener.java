@@ -26,4 +26,7 @@ public interface LogListener {
 
   /** Called on the writer's thread after a segment was closed. */
   default void rolled() {}
+
+  /** Called after a successful fsync of the log, with its duration. */
+  default void synced(long nanos) {}
 }

@@ -44,7 +44,9 @@ final class LogSyncer {
         state.checkNotFailed();
         // The interval timer may fire after the log was closed.
         if (!state.closed && isDirty()) {
+          long startNanos = System.nanoTime();
           sync(state.view);
+          state.listener.synced(System.nanoTime() - startNanos);
         }
       }
     }

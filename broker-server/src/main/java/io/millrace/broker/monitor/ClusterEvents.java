@@ -14,11 +14,13 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.EventLog.Kind;
+import io.millrace.broker.common.Meters;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
@@ -52,15 +54,8 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     this.metadata = metadata;
     this.caughtUp = caughtUp;
     this.events = events;
-    elections =
-        Counter.builder("millrace.elections")
-            .description("Raft elections that this broker has won")
-            .register(meters);
-    rebalances =
-        Counter.builder("millrace.group.rebalances")
-            .description("Consumer group rebalances that this broker has coordinated")
-            .tag("protocol", "native")
-            .register(meters);
+    elections = Meters.counter(meters, "millrace.elections", "Raft elections won");
+    rebalances = Meters.counter(meters, "millrace.group.rebalances", "Rebalances coordinated");
   }
 
   @Override
@@ -147,24 +142,41 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
   }
 
   private void groupChanged(String name, MetadataState before, MetadataState after) {
-    ConsumerGroupEntry group = before.groups().get(name);
-    Map<String, MemberEntry> old = group == null ? Map.of() : group.members();
-    Map<String, MemberEntry> members = after.groups().get(name).members();
-    reportMembers(old, members.keySet(), "left group " + name);
-    reportMembers(members, old.keySet(), "joined group " + name);
-    boolean rebalanced =
-        !old.keySet().equals(members.keySet())
-            || members.values().stream()
-                .anyMatch(m -> !m.target().equals(old.get(m.id()).target()));
-    if (rebalanced && metadata.isReady()) {
+    ConsumerGroupEntry old = before.groups().get(name);
+    ConsumerGroupEntry group = after.groups().get(name);
+    reportMembers(clientIds(old), clientIds(group).keySet(), "left group " + name);
+    reportMembers(clientIds(group), clientIds(old).keySet(), "joined group " + name);
+    if (metadata.isReady()
+        && (generation(old) != generation(group) || !targets(old).equals(targets(group)))) {
       rebalances.increment();
     }
   }
 
-  private void reportMembers(Map<String, MemberEntry> members, Set<String> except, String action) {
-    for (MemberEntry member : members.values()) {
-      if (!except.contains(member.id())) {
-        events.add(Kind.GROUP, "Member %s (client %s) %s", member.id(), member.clientId(), action);
+  /** Returns the client ids of native and Kafka members, by member id. The group may be null. */
+  private static Map<String, String> clientIds(ConsumerGroupEntry group) {
+    Map<String, String> clients = new TreeMap<>();
+    if (group != null && group.classic() != null) {
+      group.classic().getMembersList().forEach(m -> clients.put(m.getMember(), m.getClientId()));
+    } else if (group != null) {
+      group.members().forEach((id, member) -> clients.put(id, member.clientId()));
+    }
+    return clients;
+  }
+
+  private static int generation(ConsumerGroupEntry group) {
+    return group == null || group.classic() == null ? 0 : group.classic().getGeneration();
+  }
+
+  private static List<?> targets(ConsumerGroupEntry group) {
+    return group == null
+        ? List.of()
+        : group.members().values().stream().map(MemberEntry::target).toList();
+  }
+
+  private void reportMembers(Map<String, String> clientIds, Set<String> except, String action) {
+    for (String member : clientIds.keySet()) {
+      if (!except.contains(member)) {
+        events.add(Kind.GROUP, "Member %s (client %s) %s", member, clientIds.get(member), action);
       }
     }
   }

@@ -1,8 +1,6 @@
 package io.millrace.broker.net;
 
-import java.util.Locale;
-
-/** The reason why the broker closed a connection, counted as {@code net.closed.<name>}. */
+/** The reason why the broker closed a connection. */
 public enum CloseReason {
   /** The bytes are not a Millrace frame. */
   GARBAGE,
@@ -23,9 +21,5 @@ public enum CloseReason {
   /** The remote side read its responses too slowly. */
   STALLED_RESPONSE,
   IO_ERROR,
-  SHUTDOWN;
-
-  String counterName() {
-    return "net.closed." + name().toLowerCase(Locale.ROOT);
-  }
+  SHUTDOWN
 }

@@ -1,6 +1,8 @@
 package io.millrace.broker.net;
 
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Meters;
 import java.util.ArrayDeque;
 import java.util.Deque;
 
@@ -82,6 +84,10 @@ final class FrameBudget {
       }
     }
     granted.forEach(grant -> grant.onGranted.run());
+  }
+
+  void register(MeterRegistry meters, String name) {
+    Meters.budget(meters, name, budget);
   }
 
   synchronized long used() {

@@ -21,7 +21,7 @@ final class InboundGate extends ChannelDuplexHandler {
   private final IntSupplier pendingFrameBytes;
   private final FrameBudget clientBudget;
   private final FrameBudget peerBudget;
-  private final NetworkCounters counters;
+  private final NetworkMetrics metrics;
   private FrameBudget.Grant grant;
 
   InboundGate(
@@ -29,18 +29,18 @@ final class InboundGate extends ChannelDuplexHandler {
       IntSupplier pendingFrameBytes,
       FrameBudget clientBudget,
       FrameBudget peerBudget,
-      NetworkCounters counters) {
+      NetworkMetrics metrics) {
     this.connection = connection;
     this.pendingFrameBytes = pendingFrameBytes;
     this.clientBudget = clientBudget;
     this.peerBudget = peerBudget;
-    this.counters = counters;
+    this.metrics = metrics;
   }
 
   @Override
   public void channelRead(ChannelHandlerContext ctx, Object message) {
     int bytes = ((ByteBuf) message).readableBytes();
-    counters.bytesIn.add(bytes);
+    metrics.bytesIn.increment(bytes);
     if (connection.isClosing()) {
       ReferenceCountUtil.release(message);
       return;

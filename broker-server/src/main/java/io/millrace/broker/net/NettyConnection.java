@@ -42,7 +42,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   private final Channel channel;
   private final NetworkConfig config;
-  private final NetworkCounters counters;
+  private final NetworkMetrics metrics;
   private final ByteBudget outBudget;
   private final EventLoopGroup peerLoops;
   private final ResponseWriter writer;
@@ -66,20 +66,20 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   NettyConnection(
       Channel channel,
       NetworkConfig config,
-      NetworkCounters counters,
+      NetworkMetrics metrics,
       ByteBudget outBudget,
       EventLoopGroup peerLoops,
       NetworkFaults faults,
       boolean overLimit) {
     this.channel = channel;
     this.config = config;
-    this.counters = counters;
+    this.metrics = metrics;
     this.outBudget = outBudget;
     this.peerLoops = peerLoops;
     this.faults = faults;
     this.overLimit = overLimit;
     this.remote = String.valueOf(channel.remoteAddress()).replaceFirst("^/", "");
-    this.writer = new ResponseWriter(channel, outBudget, counters, this);
+    this.writer = new ResponseWriter(channel, outBudget, metrics, this);
     channel.closeFuture().addListener(closed -> runCloseActions());
   }
 
@@ -190,7 +190,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       try {
         action.run();
       } catch (RuntimeException e) {
-        counters.errors.record("Connection close action", e);
+        metrics.errors.record("Connection close action", e);
       }
     }
   }
@@ -199,8 +199,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     return channel;
   }
 
-  NetworkCounters counters() {
-    return counters;
+  NetworkMetrics metrics() {
+    return metrics;
   }
 
   boolean isOverLimit() {
@@ -254,7 +254,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
    */
   private boolean exceedsHardLimit(OutboundResponse response) {
     return role != Role.PEER
-        && (counters.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
+        && (metrics.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
         && writer.pendingBytes() + response.bufferedBytes() > InboundGate.SMALL_FRAME_BYTES;
   }
 
@@ -274,7 +274,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   void pause(int reason) {
     if ((pauseReasons & reason) == 0 && !closing) {
       if (reason != ORDER) {
-        counters.pauses.increment();
+        metrics.pauses.increment();
       }
       pauseReasons |= reason;
       channel.config().setAutoRead(false);
@@ -393,7 +393,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   @Override
   public void closeAfterLast(CloseReason reason) {
-    counters.closed(reason);
+    metrics.closed(reason).increment();
     if (channel instanceof SocketChannel socket) {
       socket.shutdownOutput();
       closeLater(LINGER_MILLIS);
@@ -406,7 +406,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   void close(CloseReason reason) {
     if (!closing) {
       closing = true;
-      counters.closed(reason);
+      metrics.closed(reason).increment();
     }
     channel.close();
   }

@@ -13,6 +13,7 @@ import io.millrace.protocol.frame.MalformedFrameException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Encodes the response to one request and queues it on the connection. Thread-safe. */
@@ -21,6 +22,7 @@ final class NettyResponder implements Responder {
   private final NettyConnection connection;
   private final ApiKind kind;
   private final int correlation;
+  private final long startNanos = System.nanoTime();
   private final AtomicBoolean responded = new AtomicBoolean();
 
   NettyResponder(NettyConnection connection, ApiKind kind, int correlation) {
@@ -67,7 +69,7 @@ final class NettyResponder implements Responder {
   public void fail(Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
     if (responded.get()) {
-      connection.counters().errors.record(kind + " request", failure);
+      connection.metrics().errors.record(kind + " request", failure);
     } else if (failure instanceof RequestRejectedException e) {
       reject(e.code(), e.getMessage());
     } else if (failure instanceof MillraceException e) {
@@ -86,12 +88,12 @@ final class NettyResponder implements Responder {
   }
 
   private void reject(ErrorCode code, String text) {
-    connection.counters().rejectedRequests.increment();
+    connection.metrics().rejectedRequests.increment();
     fail(code, text);
   }
 
   private void sendServerError(Throwable failure) {
-    connection.counters().errors.record(kind + " request", failure);
+    connection.metrics().errors.record(kind + " request", failure);
     send(error(ErrorCode.SERVER_ERROR, kind + " failed: " + failure));
   }
 
@@ -143,5 +145,9 @@ final class NettyResponder implements Responder {
       throw new IllegalStateException(
           kind + " #" + Integer.toUnsignedString(correlation) + " already has a response");
     }
+    connection
+        .metrics()
+        .requests(kind)
+        .record(System.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
   }
 }

@@ -1,13 +1,14 @@
 package io.millrace.broker.net;
 
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Meters;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
 import io.millrace.broker.security.PeerTls;
 import io.millrace.protocol.frame.FrameDecoder;
-import io.millrace.protocol.message.Gauge;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.AdaptiveRecvByteBufAllocator;
@@ -23,7 +24,6 @@ import io.netty.handler.flow.FlowControlHandler;
 import io.netty.util.AttributeKey;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -68,7 +68,7 @@ public final class NettyServer implements AutoCloseable {
 
   private final NetworkConfig config;
   private final Routes routes;
-  private final NetworkCounters counters;
+  private final NetworkMetrics metrics;
   private final NetworkFaults faults;
   private final PeerTls peerTls;
   private final ByteBufAllocator allocator;
@@ -90,17 +90,17 @@ public final class NettyServer implements AutoCloseable {
   public NettyServer(
       NetworkConfig config,
       Routes routes,
-      NetworkCounters counters,
+      NetworkMetrics metrics,
       BrokerExecutors executors,
       NetworkFaults faults,
       PeerTls peerTls) {
-    this(config, routes, counters, executors, faults, peerTls, ByteBufAllocator.DEFAULT);
+    this(config, routes, metrics, executors, faults, peerTls, ByteBufAllocator.DEFAULT);
   }
 
   NettyServer(
       NetworkConfig config,
       Routes routes,
-      NetworkCounters counters,
+      NetworkMetrics metrics,
       BrokerExecutors executors,
       NetworkFaults faults,
       PeerTls peerTls,
@@ -109,7 +109,7 @@ public final class NettyServer implements AutoCloseable {
     this.allocator = allocator;
     this.config = config;
     this.routes = routes;
-    this.counters = counters;
+    this.metrics = metrics;
     this.faults = faults;
     this.clientInBudget = new FrameBudget(config.inBytes());
     this.peerInBudget = new FrameBudget(config.inBytes());
@@ -117,6 +117,7 @@ public final class NettyServer implements AutoCloseable {
     this.acceptLoop = executors.newEventLoops("net-accept", 1);
     this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
     this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
+    registerGauges(metrics.registry);
   }
 
   /** Starts listening and returns the bound address. */
@@ -206,18 +207,14 @@ public final class NettyServer implements AutoCloseable {
     return connections.size();
   }
 
-  public List<Gauge> gauges() {
-    List<Gauge> gauges = new ArrayList<>();
-    gauges.add(
-        NetworkCounters.gauge("net.connections", connections.size(), config.maxConnections()));
-    gauges.add(
-        NetworkCounters.gauge("network.in.bytes", clientInBudget.used(), clientInBudget.limit()));
-    gauges.add(
-        NetworkCounters.gauge("network.in.peer.bytes", peerInBudget.used(), peerInBudget.limit()));
-    gauges.add(NetworkCounters.gauge("network.out.bytes", outBudget.used(), outBudget.limit()));
-    gauges.add(NetworkCounters.gauge("net.requests.inflight", inFlightRequests(), 0));
-    gauges.addAll(counters.gauges());
-    return gauges;
+  private void registerGauges(MeterRegistry meters) {
+    Meters.gauge(meters, "millrace.connections", "Open connections", connections::size);
+    Meters.gauge(meters, "millrace.connections.limit", "max.connections", config::maxConnections);
+    Meters.gauge(
+        meters, "millrace.requests.in.flight", "Requests in progress", this::inFlightRequests);
+    clientInBudget.register(meters, "network_in");
+    peerInBudget.register(meters, "network_in_peer");
+    Meters.budget(meters, "network_out", outBudget);
   }
 
   /** Stops listening, closes all connections and stops the event loops. */
@@ -248,10 +245,10 @@ public final class NettyServer implements AutoCloseable {
 
     @Override
     protected void initChannel(SocketChannel channel) {
-      counters.accepted.increment();
+      metrics.accepted.increment();
       int open = connections.size();
       if (open >= config.maxConnections() + SURPLUS_CONNECTIONS) {
-        counters.closed(CloseReason.TOO_MANY_CONNECTIONS);
+        metrics.closed(CloseReason.TOO_MANY_CONNECTIONS).increment();
         channel.close();
         return;
       }
@@ -263,7 +260,7 @@ public final class NettyServer implements AutoCloseable {
           new NettyConnection(
               channel,
               config,
-              counters,
+              metrics,
               outBudget,
               peerLoops,
               faults,
@@ -286,7 +283,7 @@ public final class NettyServer implements AutoCloseable {
         .addLast(new PeerFaultHandler(faults, connection::peerBrokerId))
         // Buffers decoded frames while the connection is paused.
         .addLast(new FlowControlHandler())
-        .addLast(new RequestDispatcher(connection, routes, counters, () -> shuttingDown));
+        .addLast(new RequestDispatcher(connection, routes, metrics, () -> shuttingDown));
   }
 
   void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {
@@ -305,6 +302,6 @@ public final class NettyServer implements AutoCloseable {
   }
 
   private InboundGate gate(NettyConnection connection, IntSupplier pendingFrameBytes) {
-    return new InboundGate(connection, pendingFrameBytes, clientInBudget, peerInBudget, counters);
+    return new InboundGate(connection, pendingFrameBytes, clientInBudget, peerInBudget, metrics);
   }
 }

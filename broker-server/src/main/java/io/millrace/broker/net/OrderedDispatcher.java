@@ -110,9 +110,9 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
     if (cause instanceof TooLongFrameException) {
       reason = CloseReason.FRAME_TOO_LARGE;
       String text = "Closed the connection from " + connection.remote() + ": " + cause.getMessage();
-      connection.counters().errors.recordEvent("close " + reason, text);
+      connection.metrics().errors.recordEvent("close " + reason, text);
     } else if (!(cause instanceof IOException)) {
-      connection.counters().errors.record("Connection handling", cause);
+      connection.metrics().errors.record("Connection handling", cause);
     }
     connection.close(reason);
   }

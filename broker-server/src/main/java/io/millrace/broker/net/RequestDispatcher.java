@@ -32,17 +32,17 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   private final NettyConnection connection;
   private final Routes routes;
-  private final NetworkCounters counters;
+  private final NetworkMetrics metrics;
   private final BooleanSupplier shuttingDown;
 
   RequestDispatcher(
       NettyConnection connection,
       Routes routes,
-      NetworkCounters counters,
+      NetworkMetrics metrics,
       BooleanSupplier shuttingDown) {
     this.connection = connection;
     this.routes = routes;
-    this.counters = counters;
+    this.metrics = metrics;
     this.shuttingDown = shuttingDown;
   }
 
@@ -71,14 +71,13 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     }
     RequestHandler handler = kind == null ? null : routes.find(kind);
     if (handler == null) {
-      counters.unknownApi.increment();
+      metrics.unknownApi.increment();
       sendError(
           frame,
           ErrorCode.UNKNOWN_API,
           "Request kind " + frame.kindCode() + " is not supported by this broker");
       return;
     }
-    counters.request(kind);
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
     connection.requestStarted();
     if (admit(kind, responder)) {
@@ -121,7 +120,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       return reject(responder, kind + " is not allowed before HELLO");
     }
     if (role == Role.CLIENT && shuttingDown.getAsBoolean()) {
-      counters.rejectedRequests.increment();
+      metrics.rejectedRequests.increment();
       responder.fail(ErrorCode.SHUTTING_DOWN, "The broker is shutting down");
       return false;
     }
@@ -167,7 +166,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     } else if (cause instanceof IOException) {
       connection.close(CloseReason.IO_ERROR); // Typically a connection reset.
     } else {
-      counters.errors.record("Connection handling", cause);
+      metrics.errors.record("Connection handling", cause);
       connection.close(CloseReason.IO_ERROR);
     }
   }
@@ -182,7 +181,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   private void closeTls(Throwable cause) {
     if (!connection.isClosing()) {
-      counters.errors.recordEvent(
+      metrics.errors.recordEvent(
           "close " + CloseReason.TLS,
           "TLS with " + connection.remote() + " failed: " + reason(cause));
       connection.close(CloseReason.TLS);
@@ -205,7 +204,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
           case FRAME_TOO_LARGE -> CloseReason.FRAME_TOO_LARGE;
           default -> malformed.requestKnown() ? CloseReason.MALFORMED_FRAME : CloseReason.GARBAGE;
         };
-    counters.errors.recordEvent(
+    metrics.errors.recordEvent(
         "close " + reason,
         "Closed the connection from " + connection.remote() + ": " + malformed.getMessage());
     if (malformed.requestKnown()) {

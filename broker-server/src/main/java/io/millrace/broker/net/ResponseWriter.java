@@ -41,7 +41,7 @@ final class ResponseWriter {
 
   private final Channel channel;
   private final ByteBudget budget;
-  private final NetworkCounters counters;
+  private final NetworkMetrics metrics;
   private final Listener listener;
   private final Queue<OutboundResponse> queue = new ConcurrentLinkedQueue<>();
   private final AtomicBoolean scheduled = new AtomicBoolean();
@@ -49,17 +49,17 @@ final class ResponseWriter {
   private final StallDetector stallDetector = new StallDetector();
   private boolean held;
 
-  ResponseWriter(Channel channel, ByteBudget budget, NetworkCounters counters, Listener listener) {
+  ResponseWriter(Channel channel, ByteBudget budget, NetworkMetrics metrics, Listener listener) {
     this.channel = channel;
     this.budget = budget;
-    this.counters = counters;
+    this.metrics = metrics;
     this.listener = listener;
   }
 
   /** Queues a response and takes ownership of it. */
   void send(OutboundResponse response) {
     budget.charge(response.bytes());
-    counters.bufferedBytesOut.addAndGet(response.bufferedBytes());
+    metrics.bufferedBytesOut.addAndGet(response.bufferedBytes());
     if (pendingBytes.get() == 0) {
       stallDetector.begin(System.nanoTime());
     }
@@ -167,7 +167,7 @@ final class ResponseWriter {
                     region.file(), region.position(), region.length(), this::transferred));
       }
     }
-    counters.fileBytesOut.add(OutboundResponse.bytesOf(response.slices()));
+    metrics.fileBytesOut.increment(OutboundResponse.bytesOf(response.slices()));
     return last;
   }
 
@@ -207,7 +207,7 @@ final class ResponseWriter {
       listener.writeFailed(failureOrNull);
       return;
     }
-    counters.bytesOut.add(response.bytes());
+    metrics.bytesOut.increment(response.bytes());
     if (!response.partial()) {
       listener.responseSent();
     }
@@ -228,7 +228,7 @@ final class ResponseWriter {
   private void releaseBudget(OutboundResponse response) {
     pendingBytes.addAndGet(-response.bytes());
     budget.release(response.bytes());
-    counters.bufferedBytesOut.addAndGet(-response.bufferedBytes());
+    metrics.bufferedBytesOut.addAndGet(-response.bufferedBytes());
     stallDetector.begin(System.nanoTime()); // The next response starts now.
   }
 

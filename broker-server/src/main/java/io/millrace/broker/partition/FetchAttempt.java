@@ -3,7 +3,6 @@ package io.millrace.broker.partition;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -155,31 +154,36 @@ final class FetchAttempt {
   }
 
   private List<FetchedData.Result> results(long[] deliverUpTo) {
-    PartitionCounters counters = coordinator.counters;
+    PartitionMetrics metrics = coordinator.metrics;
     List<FetchedData.Result> results = new ArrayList<>(checks.length);
     long deliverable = 0;
     for (int i = 0; i < checks.length; i++) {
       FetchParams.Target target = params.targets().get(i);
       if (checks[i] instanceof ReadCheck.Failed failure) {
-        counters.fetchRejected(failure.error().code());
-        counters.countIfFenced(failure.error());
+        metrics.fetchErrors(failure.error().code()).increment();
+        metrics.countIfFenced(failure.error());
         results.add(new FetchedData.Result(failure, null, target.position()));
         continue;
       }
-      if (slices[i] != null && !params.group().isEmpty()) {
-        target
-            .partition()
-            .groups()
-            .fetched(params.group(), target.claimEpoch(), slices[i].nextOffset());
+      if (slices[i] != null) {
+        recordSent(target, slices[i]);
       }
       deliverable += deliverUpTo[i] - FetchCredit.firstInFlight(target);
       results.add(new FetchedData.Result(null, slices[i], deliverUpTo[i]));
     }
     if (deliverable > params.records().limit()) {
-      counters.increment(Counter.CREDIT_EXCEEDED);
+      metrics.creditExceeded.increment();
     }
-    counters.add(Counter.FETCHED_BYTES, bytes);
     return results;
+  }
+
+  private void recordSent(FetchParams.Target target, FetchSlice slice) {
+    Partition partition = target.partition();
+    long records = slice.nextOffset() - target.position();
+    coordinator.metrics.topic(partition.id().topicName()).fetched().add(records, slice.bytes());
+    if (!params.group().isEmpty()) {
+      partition.groups().fetched(params.group(), target.claimEpoch(), slice.nextOffset());
+    }
   }
 
   private void releaseSlices() {

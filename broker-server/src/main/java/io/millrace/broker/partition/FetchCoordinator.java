@@ -2,7 +2,6 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import java.util.HashSet;
 import java.util.List;
@@ -25,7 +24,7 @@ public final class FetchCoordinator implements AutoCloseable {
 
   final Scheduler scheduler;
   final Executor readers;
-  final PartitionCounters counters;
+  final PartitionMetrics metrics;
   private final ByteBudget responseBudget;
   private final int maxWaiting;
   private final AtomicInteger rotation = new AtomicInteger();
@@ -47,12 +46,12 @@ public final class FetchCoordinator implements AutoCloseable {
       Executor readers,
       ByteBudget responseBudget,
       int maxWaiting,
-      PartitionCounters counters) {
+      PartitionMetrics metrics) {
     this.scheduler = scheduler;
     this.readers = readers;
     this.responseBudget = responseBudget;
     this.maxWaiting = maxWaiting;
-    this.counters = counters;
+    this.metrics = metrics;
   }
 
   /**
@@ -63,7 +62,6 @@ public final class FetchCoordinator implements AutoCloseable {
    * @return an action that cancels the fetch, unless its result is already being delivered
    */
   public Runnable fetch(FetchParams params, Consumer<FetchedData> done) {
-    counters.increment(Counter.FETCHES);
     PendingFetch fetch = new PendingFetch(this, params, done);
     fetch.start();
     return fetch::cancel;
@@ -129,7 +127,7 @@ public final class FetchCoordinator implements AutoCloseable {
   }
 
   FetchedData rejected(ErrorCode code, String message) {
-    counters.fetchRejected(code);
+    metrics.fetchErrors(code).increment();
     return new FetchedData(new PartitionError(code, message), List.of(), responseBudget);
   }
 }

@@ -1,6 +1,5 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
@@ -100,7 +99,6 @@ final class GroupCommandBatcher {
         return;
       }
     }
-    environment.counters().increment(Counter.GROUP_ENTRIES_PROPOSED);
     List<GroupOutcome> outcomes = new ArrayList<>(batch.size());
     GroupCommandsEntry.Builder entry = GroupCommandsEntry.newBuilder();
     batch.forEach(each -> entry.addCommands(each.command));
@@ -154,11 +152,9 @@ final class GroupCommandBatcher {
 
   private void count(GroupCommand command, GroupReply reply) {
     if (reply.error() != null) {
-      environment.counters().countIfFenced(reply.error());
-    } else if (command.hasClaim()) {
-      environment.counters().increment(Counter.CLAIMS_ACCEPTED);
+      environment.metrics().countIfFenced(reply.error());
     } else if (command.hasCommit()) {
-      environment.counters().increment(Counter.COMMITS_ACCEPTED);
+      environment.metrics().offsetCommits.increment();
     }
   }
 }

@@ -121,7 +121,7 @@ public final class GroupOffsetManager {
     if (error == null) {
       batcher.submit(command.build(), done);
     } else {
-      environment.counters().countIfFenced(error);
+      environment.metrics().countIfFenced(error);
       Callbacks.run(done, GroupReply.failed(error));
     }
   }
@@ -259,11 +259,6 @@ public final class GroupOffsetManager {
     long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
     PartitionError error = notLeader != null ? notLeader : partition.confirmLeader();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
-  }
-
-  /** Returns {@link Progress#retentionLeftMillis} for gauges, which tolerate stale values. */
-  public long retentionLeftMillis(String group, long retentionMillis) {
-    return retentionMillis == 0 ? -1 : read(group).retentionLeftMillis(retentionMillis);
   }
 
   private long ageMillis(long offset) {

@@ -1,12 +1,12 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
@@ -129,7 +129,20 @@ public final class Partition implements ReplicaStateMachine {
     if (error != null || beforeOffset <= logStartOffset) {
       Callbacks.run(done, error);
     } else {
-      sequencer.moveLogStart(beforeOffset, done);
+      sequencer.moveLogStart(
+          beforeOffset,
+          failure -> {
+            if (failure == null) {
+              environment
+                  .events()
+                  .add(
+                      EventLog.Kind.ADMIN,
+                      "Deleted the records of %s before offset %s",
+                      id,
+                      beforeOffset);
+            }
+            done.accept(failure);
+          });
     }
   }
 
@@ -352,7 +365,7 @@ public final class Partition implements ReplicaStateMachine {
       }
     } else if (entry instanceof ControlEntry.LogStart moved) {
       state.advanceLogStart(moved.logStartOffset());
-      environment.counters().add(Counter.RECORDS_REMOVED, state.logStartOffset() - logStartOffset);
+      environment.metrics().recordsRemoved.increment(state.logStartOffset() - logStartOffset);
       logStartOffset = state.logStartOffset();
     } else if (entry instanceof ControlEntry.Barrier barrier) {
       state.addBarrier(barrier.partitionCount());

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.DiskSpace;
@@ -20,7 +21,8 @@ public record PartitionEnvironment(
     DiskSpace diskSpace,
     ByteBudget appendBudget,
     ByteBudget groupBudget,
-    PartitionCounters counters,
+    PartitionMetrics metrics,
+    EventLog events,
     FatalErrorHandler fatalErrorHandler) {
 
   /** Returns a group budget of an eighth of the heap, but at most 256 MiB. */

@@ -1,7 +1,6 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.Objects;
@@ -117,7 +116,7 @@ final class PendingFetch implements FetchWaiter {
     FetchedData data = attempt.read(waitIsOver);
     if (data != null) {
       if (waitIsOver && parked) {
-        coordinator.counters.increment(Counter.FETCHES_EXPIRED);
+        coordinator.metrics.fetchesExpired.increment();
       }
       complete(data);
       return;
@@ -138,7 +137,7 @@ final class PendingFetch implements FetchWaiter {
       complete(rejection);
       return;
     }
-    coordinator.counters.increment(Counter.FETCHES_PARKED);
+    coordinator.metrics.fetchesParked.increment();
     partitions.forEach(partition -> partition.addWaiter(this));
     timeout = coordinator.scheduler.schedule(params.maxWaitMillis(), this::expire);
     if (finished.get()) {
@@ -160,7 +159,7 @@ final class PendingFetch implements FetchWaiter {
 
   void cancel() {
     if (finished.compareAndSet(false, true)) {
-      coordinator.counters.increment(Counter.FETCHES_CANCELLED);
+      coordinator.metrics.fetchesCancelled.increment();
       unregister();
     }
   }

@@ -75,6 +75,8 @@ abstract sealed class Proposal implements ProposalCallback {
     /** Null if the producer is not idempotent. */
     final BatchId id;
 
+    final long createdNanos = System.nanoTime();
+
     private Consumer<AppendResult> done;
     private List<Consumer<AppendResult>> parked = List.of();
 

@@ -1,7 +1,6 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -21,6 +20,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -51,7 +51,7 @@ final class Sequencer {
   private final PartitionId id;
   private final PartitionSettings settings;
   private final PartitionEnvironment environment;
-  private final PartitionCounters counters;
+  private final PartitionMetrics metrics;
   private final RaftGroup raft;
   private final ProducerTable<Proposal.OfRecords> producers;
 
@@ -82,7 +82,8 @@ final class Sequencer {
     this.id = id;
     this.settings = settings;
     this.environment = environment;
-    this.counters = environment.counters();
+    this.metrics = environment.metrics();
+    metrics.topic(id.topicName()); // Lets the counters start at zero.
     this.raft = raft;
     this.producers = producers;
     this.logClock = new LogClock();
@@ -195,7 +196,7 @@ final class Sequencer {
   }
 
   private AppendResult rejected(PartitionError error) {
-    counters.produceRejected(error.code());
+    metrics.produceErrors(error.code()).increment();
     return AppendResult.failed(error);
   }
 
@@ -217,7 +218,7 @@ final class Sequencer {
           producers.decide(
               batchId, options.resume(), options.maybeStoredSince(environment.clock().millis()));
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
-        counters.increment(Counter.DUPLICATES_ACKNOWLEDGED);
+        metrics.duplicates.increment();
         return AppendResult.ack(stored.baseOffset(), stored.term(), true);
       }
       if (decision instanceof Decision.DuplicatePending<Proposal.OfRecords> pending) {
@@ -246,7 +247,6 @@ final class Sequencer {
     if (batchId != null) {
       producers.accepted(batchId, proposal);
     }
-    counters.increment(Counter.BATCHES_PROPOSED);
     return null;
   }
 
@@ -276,7 +276,7 @@ final class Sequencer {
 
   private AppendResult park(Proposal.OfRecords original, Consumer<AppendResult> done) {
     if (original.park(done)) {
-      counters.increment(Counter.DUPLICATES_PARKED);
+      metrics.duplicates.increment();
       return null;
     }
     return rejected(
@@ -309,7 +309,6 @@ final class Sequencer {
     }
     proposals.add(new Proposal.OfControl(this, logClock.timeEntry(now), leaderTerm));
     logClock.timeProposed(now);
-    counters.increment(Counter.TIME_ENTRIES_PROPOSED);
     long cutoff = expiryCutoff();
     if (logClock.expiryDue(cutoff, producers.oldestLogTime())) {
       proposals.add(new Proposal.OfControl(this, logClock.expiryEntry(cutoff), leaderTerm));
@@ -356,10 +355,10 @@ final class Sequencer {
         inFlight.applied(proposal, index);
         Consumer<AppendResult> original = proposal.takeFirst();
         if (original != null) {
-          counters.increment(Counter.BATCHES_ACKNOWLEDGED);
-          counters.add(
-              Counter.RECORDS_ACKNOWLEDGED, BatchHeader.recordCount(batch, batch.position()));
-          counters.add(Counter.BYTES_ACKNOWLEDGED, batch.remaining());
+          metrics.commitLatency.record(
+              System.nanoTime() - proposal.createdNanos, TimeUnit.NANOSECONDS);
+          int records = BatchHeader.recordCount(batch, batch.position());
+          metrics.topic(id.topicName()).produced().add(records, batch.remaining());
           callbacks.add(original, AppendResult.ack(baseOffset, term, false));
         }
         for (Consumer<AppendResult> retry : proposal.takeParked()) {
@@ -398,7 +397,7 @@ final class Sequencer {
 
   void expireApplied(long idleSinceBeforeMillis) {
     synchronized (stateLock) {
-      counters.add(Counter.PRODUCERS_EXPIRED, producers.expire(idleSinceBeforeMillis));
+      metrics.producersExpired.increment(producers.expire(idleSinceBeforeMillis));
       logClock.expiryApplied();
     }
   }
@@ -439,9 +438,6 @@ final class Sequencer {
     Consumer<AppendResult> original = records.takeFirst();
     if (original != null) {
       waiting.add(0, original);
-    }
-    if (error.code() == ErrorCode.OUTCOME_UNKNOWN) {
-      counters.add(Counter.OUTCOMES_UNKNOWN, waiting.size());
     }
     waiting.forEach(done -> callbacks.add(done, rejected(error)));
   }

@@ -1,16 +1,18 @@
 package io.millrace.broker.replica;
 
+import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Connects a replica's log to its hard state. Callbacks run on the log's writer thread. */
-record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable onRoll)
+record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable onRoll, Timer fsyncs)
     implements LogListener {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLogListener.class);
@@ -32,5 +34,10 @@ record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable o
   @Override
   public void rolled() {
     onRoll.run();
+  }
+
+  @Override
+  public void synced(long nanos) {
+    fsyncs.record(nanos, TimeUnit.NANOSECONDS);
   }
 }

@@ -1,7 +1,10 @@
 package io.millrace.broker.replica;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.PartitionLog;
@@ -81,13 +84,16 @@ public final class ReplicaManager implements AutoCloseable {
   private final FastElections fastElections;
   private final LogFlusher flusher;
   private final Scrubber scrubber;
+  private final Timer fsyncs;
   private final ControlLoop scrubLoop;
   private volatile boolean closed;
 
   /** The {@code locator} returns the brokers assigned to a Raft group, which repairs copy from. */
-  public ReplicaManager(RaftContext context, Function<String, Collection<Integer>> locator) {
+  public ReplicaManager(
+      RaftContext context, Function<String, Collection<Integer>> locator, MeterRegistry meters) {
     this.context = context;
     this.hardState = context.hardState();
+    fsyncs = Meters.timer(meters, "millrace.fsync.duration", "Time to fsync a log");
     RaftSettings settings = context.settings();
     DiskSpace diskSpace = context.diskSpace();
     repairContext =
@@ -302,7 +308,8 @@ public final class ReplicaManager implements AutoCloseable {
 
   private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
     var loader = new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted());
-    var listener = new ReplicaLogListener(hardState, slot.spec, slot.factory::segmentClosed);
+    var listener =
+        new ReplicaLogListener(hardState, slot.spec, slot.factory::segmentClosed, fsyncs);
     ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
@@ -364,7 +371,7 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private RepairJob newRepair(ReplicaSpec spec, StateMachineFactory factory) {
-    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed);
+    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, fsyncs);
     var peers = new NetworkRepairPeers(new PeerClient(context.network()));
     return new RepairJob(repairContext, spec, listener, peers);
   }
@@ -482,6 +489,11 @@ public final class ReplicaManager implements AutoCloseable {
   /** Returns whether any replica has been blocked on the disk for several seconds. */
   public boolean isDiskHung() {
     return allRunning().stream().anyMatch(Replica::isDiskHung);
+  }
+
+  /** Counts the replicas that are not running, for example because they are being repaired. */
+  public long offlineCount() {
+    return slots.values().stream().filter(slot -> slot.state != State.RUNNING).count();
   }
 
   /** Returns whether any replica is still opening its log. */

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
@@ -18,13 +20,13 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
-import io.millrace.broker.net.NetworkCounters;
+import io.millrace.broker.net.NetworkMetrics;
 import io.millrace.broker.net.RawClient;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.TestEnvironments;
 import io.millrace.broker.peer.ClusterClock;
@@ -88,7 +90,8 @@ class DataPathTest {
 
   private final HashedWheelTimer timer = new HashedWheelTimer(5, TimeUnit.MILLISECONDS);
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
-  private final PartitionCounters counters = new PartitionCounters();
+  private final MeterRegistry meters = new SimpleMeterRegistry();
+  private final PartitionMetrics metrics = new PartitionMetrics(meters);
   private final ByteBudget fetchBudget = new ByteBudget(64 << 20);
   private final ThreadScheduler scheduler = new ThreadScheduler(TestExecutors.of(1), "fetch-timer");
   private final List<String> faults = new ArrayList<>();
@@ -96,7 +99,7 @@ class DataPathTest {
   private SoloRaft raft;
   private Partition partition;
   private FetchCoordinator fetches;
-  private final NetworkCounters networkCounters = new NetworkCounters();
+
   private NettyServer server;
   private RawClient client;
   private InetSocketAddress address;
@@ -124,15 +127,14 @@ class DataPathTest {
         new Partition(
             ID,
             settings,
-            TestEnvironments.of(
-                new ClusterClock(), new ByteBudget(64 << 20), counters, faults::add),
+            TestEnvironments.of(new ClusterClock(), new ByteBudget(64 << 20), metrics, faults::add),
             raft,
             log);
     raft.lead(partition);
     PartitionLookup lookup =
         (topicId, number) ->
             topicId.equals(ID.topicId()) && number == ID.partition() ? partition : null;
-    fetches = new FetchCoordinator(scheduler, readers, fetchBudget, 100, counters);
+    fetches = new FetchCoordinator(scheduler, readers, fetchBudget, 100, metrics);
     DeduplicatingErrorLog errors =
         new DeduplicatingErrorLog(LoggerFactory.getLogger(DataPathTest.class));
     RequestLimits limits = new RequestLimits(10, 10);
@@ -151,7 +153,7 @@ class DataPathTest {
                 .add(ApiKind.FETCH, new FetchHandler(fetches, lookup))
                 .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers, limits))
                 .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer, limits)),
-            networkCounters,
+            new NetworkMetrics(meters),
             TestExecutors.of(1),
             new NetworkFaults(),
             null);
@@ -450,7 +452,7 @@ class DataPathTest {
     raft.release();
     await().until(() -> partition.highWatermark() == 1);
     assertThat(produce(batch("next")).getBaseOffset()).isEqualTo(1);
-    assertThat(networkCounters.errorCount()).isZero();
+    assertThat(meters.get("millrace.network.errors").functionCounter().count()).isZero();
   }
 
   @Test
@@ -516,7 +518,8 @@ class DataPathTest {
       read.addAll(values(reply.payload()));
     }
     assertThat(read).isEqualTo(expected);
-    assertThat(networkCounters.fileBytesOut()).isGreaterThan(3_900_000);
+    assertThat(meters.get("millrace.network.zero.copy.bytes").counter().count())
+        .isGreaterThan(3_900_000);
   }
 
   @Test
@@ -541,8 +544,8 @@ class DataPathTest {
       await().until(() -> fetches.waiting() == 5);
     }
     await().until(() -> fetches.waiting() == 0);
-    assertThat(counters.value(PartitionCounters.Counter.FETCHES_CANCELLED)).isEqualTo(5);
-    assertThat(counters.value(PartitionCounters.Counter.FETCHES_EXPIRED)).isZero();
+    assertThat(meters.get("millrace.fetches.cancelled").counter().count()).isEqualTo(5);
+    assertThat(meters.get("millrace.fetches.expired").counter().count()).isZero();
   }
 
   @Test

@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.TestExecutors;
@@ -29,7 +30,7 @@ class GarbageTest {
   private static final long MAX_BYTES = 64 * 1024;
 
   private final NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
-  private final NetworkCounters counters = new NetworkCounters();
+  private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final CountingAllocator allocator = new CountingAllocator();
   private final ByteBudget outBudget = new ByteBudget(config.outBytes());
   private NettyServer server;
@@ -39,7 +40,7 @@ class GarbageTest {
   void start() {
     server =
         new NettyServer(
-            config, new Routes(), counters, TestExecutors.of(1), new NetworkFaults(), null);
+            config, new Routes(), metrics, TestExecutors.of(1), new NetworkFaults(), null);
     peerLoops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
   }
 
@@ -88,7 +89,7 @@ class GarbageTest {
     channel.config().setAllocator(allocator);
     NettyConnection connection =
         new NettyConnection(
-            channel, config, counters, outBudget, peerLoops, new NetworkFaults(), false);
+            channel, config, metrics, outBudget, peerLoops, new NetworkFaults(), false);
     server.addHandlers(channel, connection);
     // Deliver the bytes in fragments.
     for (int i = 0; i < bytes.length && channel.isOpen(); i += 7) {
@@ -96,7 +97,7 @@ class GarbageTest {
     }
     channel.runPendingTasks();
     assertThat(channel.isOpen()).isFalse();
-    assertThat(counters.closedCount(reason)).isEqualTo(1);
+    assertThat(metrics.closed(reason).count()).isEqualTo(1);
     assertThat(allocator.allocated()).isLessThan(MAX_BYTES);
     for (ByteBuf reply = channel.readOutbound(); reply != null; ) {
       reply.release();

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.PeerApis;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
@@ -56,7 +57,7 @@ class HostileBytesTest {
   /** A well-formed RequestVote with the highest possible term. */
   private static final RaftHeader VOTE = RaftHeader.newBuilder().setType(1).setGroup(GROUP).build();
 
-  private final NetworkCounters counters = new NetworkCounters();
+  private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final CountingAllocator allocator = new CountingAllocator();
   private final RaftTransport raft = new RaftTransport(1, broker -> {}, null, null);
   private final AtomicInteger raftMessages = new AtomicInteger();
@@ -95,7 +96,7 @@ class HostileBytesTest {
     raft.add(GROUP, (sender, message, responder) -> raftMessages.incrementAndGet());
     server =
         new NettyServer(
-            config, routes, counters, TestExecutors.of(1), new NetworkFaults(), null, allocator);
+            config, routes, metrics, TestExecutors.of(1), new NetworkFaults(), null, allocator);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
   }
 
@@ -290,7 +291,7 @@ class HostileBytesTest {
     assertThat(TimeUnit.NANOSECONDS.toSeconds(System.nanoTime() - begun)).isLessThan(5);
     await().until(() -> server.connectionCount() == 0);
     for (CloseReason reason : CloseReason.values()) {
-      assertThat(counters.closedCount(reason))
+      assertThat(metrics.closed(reason).count())
           .as("%s", reason)
           .isEqualTo(reason == counted ? 1 : 0);
     }
@@ -316,7 +317,7 @@ class HostileBytesTest {
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(allocator.peak()).isLessThan(MAX_BYTES);
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
     assertThat(raft.parsedCount()).isZero();
   }
 
@@ -352,7 +353,7 @@ class HostileBytesTest {
       assertThat(replay.isClosed()).isTrue();
     }
     assertThat(authenticated).hasValue(1);
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
     assertThat(raft.parsedCount()).isZero();
   }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestRejectedException;
@@ -28,7 +29,6 @@ import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
-import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.ListOffsetsRequest;
@@ -83,7 +83,7 @@ class NettyServerTest {
   private static final ClusterSecret SECRET = ClusterSecret.random();
 
   private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);
-  private final NetworkCounters counters = new NetworkCounters();
+  private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final PeerCredentials credentials = new PeerCredentials(SECRET, null);
   private final NetworkFaults faults = new NetworkFaults();
   private final UnpooledByteBufAllocator allocator = new UnpooledByteBufAllocator(true, false);
@@ -147,7 +147,7 @@ class NettyServerTest {
         new NettyServer(
             config,
             routes,
-            counters,
+            metrics,
             new BrokerExecutors(1, new FatalErrorHandler(fatalError::complete)),
             faults,
             null,
@@ -172,12 +172,9 @@ class NettyServerTest {
         () -> List.of(slices).forEach(FetchSlice::release));
   }
 
-  private long gauge(String name) {
-    return server.gauges().stream()
-        .filter(gauge -> gauge.getName().equals(name))
-        .mapToLong(Gauge::getUsed)
-        .findFirst()
-        .orElseThrow();
+  private long budget(String name) {
+    return (long)
+        metrics.registry.get("millrace.budget.used.bytes").tag("budget", name).gauge().value();
   }
 
   @Test
@@ -226,7 +223,7 @@ class NettyServerTest {
                   + " addresses");
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.REJECTED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.REJECTED).count()).isEqualTo(1);
   }
 
   @Test
@@ -242,7 +239,7 @@ class NettyServerTest {
       assertThat(client.isClosed()).isTrue();
     }
     assertThat(calls).hasValue(0);
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
   }
 
   @Test
@@ -260,7 +257,7 @@ class NettyServerTest {
         assertThat(client.isClosed()).isTrue();
       }
     }
-    assertThat(counters.closedCount(CloseReason.GARBAGE)).isEqualTo(garbage);
+    assertThat(metrics.closed(CloseReason.GARBAGE).count()).isEqualTo(garbage);
     try (RawClient client = connect()) {
       client.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       assertThat(client.read().error().getCode()).isZero();
@@ -277,7 +274,7 @@ class NettyServerTest {
       assertThat(tls.isClosed()).isTrue();
       assertThat(http.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.GARBAGE)).isEqualTo(2);
+    assertThat(metrics.closed(CloseReason.GARBAGE).count()).isEqualTo(2);
   }
 
   @Test
@@ -290,7 +287,7 @@ class NettyServerTest {
       client.write(frame);
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.UNSUPPORTED_VERSION)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNSUPPORTED_VERSION).count()).isEqualTo(1);
   }
 
   @Test
@@ -314,7 +311,7 @@ class NettyServerTest {
           .isEqualTo("Frame of 4194305 bytes exceeds the limit of 4194304 on this connection");
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.FRAME_TOO_LARGE)).isEqualTo(2);
+    assertThat(metrics.closed(CloseReason.FRAME_TOO_LARGE).count()).isEqualTo(2);
   }
 
   private static byte[] prefix(int kind, int correlation, int length) {
@@ -346,7 +343,7 @@ class NettyServerTest {
       client.send(ApiKind.METADATA, 6, MetadataRequest.getDefaultInstance());
       assertThat(client.read().correlation()).isEqualTo(6);
     }
-    assertThat(counters.unknownApiCount()).isEqualTo(1);
+    assertThat(metrics.unknownApi.count()).isEqualTo(1);
   }
 
   @Test
@@ -391,7 +388,7 @@ class NettyServerTest {
       assertThat(client.read().error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.MALFORMED_FRAME)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.MALFORMED_FRAME).count()).isEqualTo(1);
   }
 
   @Test
@@ -413,7 +410,7 @@ class NettyServerTest {
       }
     }
     assertThat(calls).hasValue(0);
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(2);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(2);
   }
 
   @Test
@@ -434,7 +431,7 @@ class NettyServerTest {
             .isEqualTo("METADATA failed: java.lang.IllegalStateException: a bug");
       }
     }
-    assertThat(counters.errorCount()).isEqualTo(5);
+    assertThat(metrics.errors.total()).isEqualTo(5);
   }
 
   @Test
@@ -459,7 +456,7 @@ class NettyServerTest {
       assertThat(client.read().correlation()).isEqualTo(3);
     }
     assertThat(references).hasValue(0);
-    assertThat(counters.errorCount()).isEqualTo(2);
+    assertThat(metrics.errors.total()).isEqualTo(2);
   }
 
   @Test
@@ -576,13 +573,13 @@ class NettyServerTest {
       for (int i = 0; i < requests; i++) {
         slow.send(ApiKind.FETCH, i, FetchRequest.getDefaultInstance());
       }
-      await().until(() -> counters.pauseCount() > 0);
+      await().until(() -> metrics.pauses.count() > 0);
       int served = calls.get();
       // Flow control also holds back frames that arrived in the same read.
       other.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
       assertThat(other.read().correlation()).isEqualTo(1);
       assertThat(calls.get()).isEqualTo(served).isLessThan(40);
-      assertThat(gauge("network.out.bytes")).isLessThan((1 << 20) + 16L * responseBytes);
+      assertThat(budget("network_out")).isLessThan((1 << 20) + 16L * responseBytes);
       for (int i = 0; i < requests; i++) {
         RawClient.Response reply = slow.read();
         assertThat(reply.correlation()).isEqualTo(i);
@@ -590,7 +587,7 @@ class NettyServerTest {
       }
     }
     assertThat(calls).hasValue(requests);
-    await().until(() -> gauge("network.out.bytes") == 0);
+    await().until(() -> budget("network_out") == 0);
   }
 
   /** Small responses take far more heap than their size suggests, so their count is limited too. */
@@ -663,7 +660,7 @@ class NettyServerTest {
         RawClient waiting = connect();
         RawClient small = connect()) {
       first.write(java.util.Arrays.copyOf(large, large.length / 2));
-      await().until(() -> gauge("network.in.bytes") == large.length);
+      await().until(() -> budget("network_in") == large.length);
       Thread writer =
           new Thread(
               () -> {
@@ -674,7 +671,7 @@ class NettyServerTest {
                 }
               });
       writer.start();
-      await().until(() -> counters.pauseCount() == 1);
+      await().until(() -> metrics.pauses.count() == 1);
       small.send(ApiKind.METADATA, 3, MetadataRequest.getDefaultInstance());
       assertThat(small.read().correlation()).isEqualTo(3);
       assertThat(seen).isEmpty();
@@ -683,7 +680,7 @@ class NettyServerTest {
       assertThat(waiting.read().correlation()).isEqualTo(2);
       assertThat(seen).containsExactly(1, 2);
     }
-    await().until(() -> gauge("network.in.bytes") == 0);
+    await().until(() -> budget("network_in") == 0);
   }
 
   @Test
@@ -696,9 +693,9 @@ class NettyServerTest {
         RawClient.frame(ApiKind.PRODUCE, 1, ProduceRequest.getDefaultInstance(), new byte[3 << 20]);
     try (RawClient dying = connect()) {
       dying.write(java.util.Arrays.copyOf(large, 200_000));
-      await().until(() -> gauge("network.in.bytes") == large.length);
+      await().until(() -> budget("network_in") == large.length);
     }
-    await().until(() -> gauge("network.in.bytes") == 0);
+    await().until(() -> budget("network_in") == 0);
     try (RawClient next = connect()) {
       next.write(large);
       assertThat(next.read().correlation()).isEqualTo(1);
@@ -718,7 +715,7 @@ class NettyServerTest {
       assertThat(reply.error().getText()).contains("max.connections");
       assertThat(third.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.TOO_MANY_CONNECTIONS)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.TOO_MANY_CONNECTIONS).count()).isEqualTo(1);
     await().until(() -> server.connectionCount() == 0);
     connect().close();
   }
@@ -741,9 +738,9 @@ class NettyServerTest {
       deaf.send(ApiKind.FETCH, 1, FetchRequest.getDefaultInstance());
       assertThat(silent.isClosed()).isTrue();
       assertThat(half.isClosed()).isTrue();
-      await().until(() -> counters.closedCount(CloseReason.STALLED_RESPONSE) == 1);
-      assertThat(counters.closedCount(CloseReason.HANDSHAKE_TIMEOUT)).isEqualTo(1);
-      assertThat(counters.closedCount(CloseReason.STALLED_REQUEST)).isEqualTo(1);
+      await().until(() -> metrics.closed(CloseReason.STALLED_RESPONSE).count() == 1);
+      assertThat(metrics.closed(CloseReason.HANDSHAKE_TIMEOUT).count()).isEqualTo(1);
+      assertThat(metrics.closed(CloseReason.STALLED_REQUEST).count()).isEqualTo(1);
       // An idle connection stays open.
       idle.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       assertThat(idle.read().correlation()).isEqualTo(2);
@@ -778,14 +775,14 @@ class NettyServerTest {
           .ignoreExceptionsInstanceOf(IOException.class)
           .until(
               () -> {
-                boolean closed = counters.closedCount(CloseReason.STALLED_REQUEST) == 1;
+                boolean closed = metrics.closed(CloseReason.STALLED_REQUEST).count() == 1;
                 if (!closed) {
                   trickling.write(new byte[1]);
                 }
                 return closed;
               });
     }
-    await().until(() -> gauge("network.in.bytes") == 0);
+    await().until(() -> budget("network_in") == 0);
   }
 
   @Test
@@ -882,10 +879,11 @@ class NettyServerTest {
       faults.isolateFrom(2);
       parked.get(0).respond(RaftResponseHeader.getDefaultInstance());
       broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance());
-      await().until(() -> gauge("net.bytes.in") > 0 && counters.requestCount(ApiKind.RAFT) == 1);
+      await()
+          .until(() -> metrics.bytesIn.count() > 0 && metrics.requests(ApiKind.RAFT).count() == 1);
       // A peer's in-flight requests do not delay shutdown.
       assertThat(server.drain(5_000)).isTrue();
-      await().until(() -> gauge("net.requests.inflight") == 0);
+      await().until(() -> server.inFlightRequests() == 0);
       faults.heal();
       broker.send(ApiKind.RAFT, 4, RaftHeader.getDefaultInstance());
       assertThat(broker.read().correlation()).isIn(3, 4);
@@ -899,15 +897,15 @@ class NettyServerTest {
     PeerHelloRequest hello = RawClient.peerHelloOf("shop", 2);
     try (RawClient cutOff = new RawClient(address);
         RawClient other = new RawClient(address)) {
-      long before = gauge("net.bytes.in");
+      double before = metrics.bytesIn.count();
       cutOff.send(ApiKind.PEER_HELLO, 5, hello);
-      await().until(() -> gauge("net.bytes.in") > before);
+      await().until(() -> metrics.bytesIn.count() > before);
       assertThat(other.peerHello("shop", 3, SECRET).error().getCode()).isZero();
       faults.heal();
       cutOff.send(ApiKind.PEER_HELLO, 6, hello);
       assertThat(cutOff.read().correlation()).isEqualTo(6);
     }
-    assertThat(counters.requestCount(ApiKind.PEER_HELLO)).isEqualTo(2);
+    assertThat(metrics.requests(ApiKind.PEER_HELLO).count()).isEqualTo(2);
   }
 
   @Test
@@ -920,8 +918,8 @@ class NettyServerTest {
       broker.peerHello("shop", 2, SECRET);
       faults.set(2, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
       broker.send(ApiKind.RAFT, 2, RaftHeader.getDefaultInstance());
-      await().until(() -> counters.requestCount(ApiKind.RAFT) == 1);
-      await().until(() -> gauge("net.requests.inflight") == 0);
+      await().until(() -> metrics.requests(ApiKind.RAFT).count() == 1);
+      await().until(() -> server.inFlightRequests() == 0);
       faults.heal();
       broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance());
       assertThat(broker.read().correlation()).isEqualTo(3);
@@ -1011,7 +1009,7 @@ class NettyServerTest {
         assertThat(reply.payload()).isEqualTo(expected.array());
       }
       await().until(() -> file.openCount() == 0);
-      assertThat(counters.fileBytesOut()).isEqualTo(3L * (5_462 + 100_000 + 700_001));
+      assertThat(metrics.fileBytesOut.count()).isEqualTo(3L * (5_462 + 100_000 + 700_001));
       client.send(ApiKind.FETCH, 3, FetchRequest.getDefaultInstance());
       assertThat(client.read().payload()).hasSize(9);
     }
@@ -1041,7 +1039,7 @@ class NettyServerTest {
       respondWith(responder, file.slice(0, 1 << 20));
     }
     await().until(() -> file.openCount() == 0);
-    await().until(() -> gauge("network.out.bytes") == 0);
+    await().until(() -> budget("network_out") == 0);
   }
 
   @ParameterizedTest
@@ -1085,7 +1083,7 @@ class NettyServerTest {
       }
     }
     await().until(() -> file.openCount() == 0);
-    await().until(() -> gauge("network.out.bytes") == 0);
+    await().until(() -> budget("network_out") == 0);
   }
 
   @Test
@@ -1095,7 +1093,7 @@ class NettyServerTest {
         new NettyServer(
             config(),
             new Routes(),
-            new NetworkCounters(),
+            new NetworkMetrics(new SimpleMeterRegistry()),
             TestExecutors.of(1),
             new NetworkFaults(),
             null)) {
@@ -1136,7 +1134,7 @@ class NettyServerTest {
       server.close();
       assertThat(client.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.SHUTDOWN)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.SHUTDOWN).count()).isEqualTo(1);
     assertThat(server.connectionCount()).isZero();
   }
 
@@ -1151,24 +1149,18 @@ class NettyServerTest {
       server.close();
     }
     parked.get(0).respond(ProduceResponse.getDefaultInstance());
-    await().until(() -> gauge("network.out.bytes") == 0);
+    await().until(() -> budget("network_out") == 0);
   }
 
   @Test
   void reportsAllCountersFromStartup() throws IOException {
     start(config());
-    List<String> names = server.gauges().stream().map(Gauge::getName).toList();
-    assertThat(names)
-        .doesNotHaveDuplicates()
-        .contains(
-            "net.connections",
-            "network.in.bytes",
-            "network.out.bytes",
-            "net.requests.PRODUCE",
-            "net.closed.garbage",
-            "net.errors");
-    assertThat(server.gauges()).allMatch(gauge -> gauge.getUsed() == 0);
-    assertThat(server.gauges().get(0).getLimit()).isEqualTo(100);
+    assertThat(metrics.registry.get("millrace.connections.closed").counters())
+        .hasSameSizeAs(CloseReason.values())
+        .allMatch(counter -> counter.count() == 0);
+    assertThat(budget("network_in")).isZero();
+    assertThat(metrics.registry.get("millrace.connections").gauge().value()).isZero();
+    assertThat(metrics.registry.get("millrace.connections.limit").gauge().value()).isEqualTo(100);
   }
 
   @Test
@@ -1186,7 +1178,7 @@ class NettyServerTest {
         responder.respond(large);
         assertThat(allocator.metric().usedDirectMemory()).isLessThan(10 << 20);
       }
-      assertThat(counters.closedCount(CloseReason.STALLED_RESPONSE)).isEqualTo(1);
+      assertThat(metrics.closed(CloseReason.STALLED_RESPONSE).count()).isEqualTo(1);
     }
   }
 
@@ -1203,6 +1195,6 @@ class NettyServerTest {
       assertThat(ErrorCode.of(response.error().getCode())).isEqualTo(ErrorCode.NO_METADATA_LEADER);
       assertThat(response.error().getText()).isEqualTo("no leader");
     }
-    assertThat(counters.errorCount()).isZero();
+    assertThat(metrics.errors.total()).isZero();
   }
 }

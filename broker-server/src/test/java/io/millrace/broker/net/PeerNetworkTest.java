@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
 import io.millrace.broker.common.TestExecutors;
@@ -45,7 +46,7 @@ class PeerNetworkTest {
         new NettyServer(
             config,
             handlers,
-            new NetworkCounters(),
+            new NetworkMetrics(new SimpleMeterRegistry()),
             TestExecutors.of(1),
             new NetworkFaults(),
             null)) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.TestCertificates;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
@@ -61,7 +62,7 @@ class PeerTlsTest {
   private static PeerTlsFiles own;
 
   @TempDir Path dir;
-  private final NetworkCounters counters = new NetworkCounters();
+  private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final CountingAllocator allocator = new CountingAllocator();
   private final List<String> raftThreads = new CopyOnWriteArrayList<>();
   private NettyServer server;
@@ -105,7 +106,7 @@ class PeerTlsTest {
                 });
     server =
         new NettyServer(
-            config, handlers, counters, TestExecutors.of(1), new NetworkFaults(), tls, allocator);
+            config, handlers, metrics, TestExecutors.of(1), new NetworkFaults(), tls, allocator);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
   }
 
@@ -164,8 +165,8 @@ class PeerTlsTest {
       assertThat(broker.read().payload()).isEqualTo(new byte[1 << 20]);
     }
     assertThat(raftThreads).hasSize(5).allMatch(name -> name.startsWith("net-peer-1"));
-    assertThat(counters.fileBytesOut()).isZero();
-    assertThat(counters.closedCount(CloseReason.TLS)).isZero();
+    assertThat(metrics.fileBytesOut.count()).isZero();
+    assertThat(metrics.closed(CloseReason.TLS).count()).isZero();
   }
 
   @Test
@@ -175,7 +176,7 @@ class PeerTlsTest {
           .startsWith("Broker 2 has the wrong cluster secret");
       assertThat(broker.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
   }
 
   @Test
@@ -189,7 +190,7 @@ class PeerTlsTest {
                   + " that name");
       assertThat(broker.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
   }
 
   @Test
@@ -203,8 +204,8 @@ class PeerTlsTest {
       client.send(ApiKind.FETCH, 9, FetchRequest.getDefaultInstance());
       assertThat(client.read().payload()).hasSize(1 << 20);
     }
-    assertThat(counters.closedCount(CloseReason.UNAUTHENTICATED)).isEqualTo(1);
-    assertThat(counters.fileBytesOut()).isEqualTo(1 << 20);
+    assertThat(metrics.closed(CloseReason.UNAUTHENTICATED).count()).isEqualTo(1);
+    assertThat(metrics.fileBytesOut.count()).isEqualTo(1 << 20);
   }
 
   @Test
@@ -219,8 +220,8 @@ class PeerTlsTest {
               })
           .isInstanceOf(IOException.class);
     }
-    await().until(() -> counters.closedCount(CloseReason.TLS) == 2);
-    assertThat(counters.errorCount()).isEqualTo(2);
+    await().until(() -> metrics.closed(CloseReason.TLS).count() == 2);
+    assertThat(metrics.errors.total()).isEqualTo(2);
     assertThat(raftThreads).isEmpty();
   }
 
@@ -235,13 +236,13 @@ class PeerTlsTest {
         // Discard a possible TLS alert.
       }
     }
-    await().until(() -> counters.closedCount(CloseReason.TLS) == 1);
+    await().until(() -> metrics.closed(CloseReason.TLS).count() == 1);
     assertThat(allocator.allocated()).isLessThan(64 << 10);
     try (RawClient stranger = new RawClient(address)) {
       stranger.write(new byte[] {1, 2, 3});
       assertThat(stranger.isClosed()).isTrue();
     }
-    assertThat(counters.closedCount(CloseReason.GARBAGE)).isEqualTo(1);
+    assertThat(metrics.closed(CloseReason.GARBAGE).count()).isEqualTo(1);
   }
 
   @Test

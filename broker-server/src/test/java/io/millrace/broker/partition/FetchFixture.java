@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.Disk;
@@ -54,7 +55,7 @@ final class FetchFixture implements AutoCloseable {
   }
 
   final ManualTimer timer = new ManualTimer();
-  final PartitionCounters counters = new PartitionCounters();
+  final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final ByteBudget budget;
   final FetchCoordinator coordinator;
   final List<PartitionFixture> partitions = new ArrayList<>();
@@ -76,7 +77,7 @@ final class FetchFixture implements AutoCloseable {
 
   private FetchFixture(Disk disk, Path directory, int count, long budgetBytes, int maxWaiting) {
     budget = new ByteBudget(budgetBytes);
-    coordinator = new FetchCoordinator(timer, Runnable::run, budget, maxWaiting, counters);
+    coordinator = new FetchCoordinator(timer, Runnable::run, budget, maxWaiting, metrics);
     for (int i = 0; i < count; i++) {
       PartitionFixture partition = new PartitionFixture(disk, directory, i);
       partition.raft.lead(1);

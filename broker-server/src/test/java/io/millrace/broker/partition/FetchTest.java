@@ -173,7 +173,7 @@ class FetchTest {
     assertThat(fetch.response.slices()).hasSize(1);
     assertThat(fetch.code(1)).isEqualTo(ErrorCode.UNKNOWN_PARTITION);
     assertThat(fetch.code(2)).isEqualTo(ErrorCode.UNKNOWN_TOPIC);
-    assertThat(fixture.counters.fetchesRejected(ErrorCode.UNKNOWN_PARTITION)).isEqualTo(2);
+    assertThat(fixture.metrics.fetchErrors(ErrorCode.UNKNOWN_PARTITION).count()).isEqualTo(2);
   }
 
   @Test

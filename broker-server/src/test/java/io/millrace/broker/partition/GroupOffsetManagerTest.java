@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.common.ErrorCode;
@@ -208,7 +209,7 @@ class GroupOffsetManagerTest {
             TestEnvironments.of(
                 clock.cluster,
                 new ByteBudget(1 << 20),
-                new PartitionCounters(),
+                new PartitionMetrics(new SimpleMeterRegistry()),
                 what -> {
                   throw new AssertionError(what);
                 },
@@ -299,10 +300,10 @@ class GroupOffsetManagerTest {
             PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
                 .getRetentionLeftMillis())
         .isEqualTo(45_000);
-    assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(45_000);
-    assertThat(groups().retentionLeftMillis("billing", 50_000)).isZero();
-    assertThat(groups().retentionLeftMillis("billing", 0)).isEqualTo(-1);
-    assertThat(groups().retentionLeftMillis("unknown", 50_000)).isEqualTo(-1);
+    assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(45_000);
+    assertThat(groups().read("billing").retentionLeftMillis(50_000)).isZero();
+    assertThat(groups().read("billing").retentionLeftMillis(0)).isEqualTo(-1);
+    assertThat(groups().read("unknown").retentionLeftMillis(50_000)).isEqualTo(-1);
     assertThat(
             PartitionMessages.readOffsets(fixture.partition, "billing", 50_000)
                 .getRetentionLeftMillis())
@@ -315,7 +316,7 @@ class GroupOffsetManagerTest {
             PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
                 .getRetentionLeftMillis())
         .isEqualTo(-1);
-    assertThat(groups().retentionLeftMillis("billing", 100_000)).isEqualTo(-1);
+    assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(-1);
   }
 
   @Test

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -98,7 +97,7 @@ class LogStartOffsetTest {
     assertThat(readAt(2).nextValidOffset()).isEqualTo(7);
     assertThat(readAt(6).nextValidOffset()).isEqualTo(7);
     assertThat(fixture.partition.checkRead(7, 0)).isInstanceOf(ReadCheck.Ready.class);
-    assertThat(fixture.counters.value(Counter.RECORDS_REMOVED)).isEqualTo(7);
+    assertThat(fixture.metrics.recordsRemoved.count()).isEqualTo(7);
   }
 
   @Test

@@ -3,12 +3,12 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.protocol.message.FetchRequest;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -42,10 +42,10 @@ class LongPollRaceTest {
   private final ThreadScheduler timer = new ThreadScheduler(TestExecutors.of(1), "fetch-timer");
   private final ExecutorService readers = Executors.newFixedThreadPool(2);
   private final ExecutorService threads = Executors.newCachedThreadPool();
-  private final PartitionCounters counters = new PartitionCounters();
+  private final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   private final ByteBudget budget = new ByteBudget(256 << 20);
   private final FetchCoordinator coordinator =
-      new FetchCoordinator(timer, readers, budget, 10_000, counters);
+      new FetchCoordinator(timer, readers, budget, 10_000, metrics);
   private final SimulatedDisk disk = new SimulatedDisk(1);
   private final List<PartitionFixture> partitions = new ArrayList<>();
 
@@ -163,8 +163,8 @@ class LongPollRaceTest {
     for (LoopingReader loop : loops) {
       loop.finished.get(10, TimeUnit.SECONDS);
     }
-    assertThat(counters.value(Counter.FETCHES_EXPIRED)).isZero();
-    assertThat(counters.value(Counter.FETCHES_PARKED)).as("the race was run").isGreaterThan(100);
+    assertThat(metrics.fetchesExpired.count()).isZero();
+    assertThat(metrics.fetchesParked.count()).as("the race was run").isGreaterThan(100);
   }
 
   /** No later commit follows that could hide a lost wakeup. */
@@ -188,7 +188,7 @@ class LongPollRaceTest {
       got.release();
     }
     writer.get(10, TimeUnit.SECONDS);
-    assertThat(counters.value(Counter.FETCHES_PARKED)).isPositive();
+    assertThat(metrics.fetchesParked.count()).isPositive();
     assertThat(written.partition.waiterCount()).isZero();
     assertThat(partitions.get(1).partition.waiterCount()).isZero();
   }
@@ -244,7 +244,7 @@ class LongPollRaceTest {
         .atMost(Duration.ofSeconds(10))
         .untilAsserted(() -> assertThat(coordinator.waiting()).isZero());
     assertThat(responses.get()).isBetween(1, rounds);
-    assertThat(responses.get() + counters.value(Counter.FETCHES_CANCELLED)).isEqualTo(rounds);
+    assertThat(responses.get() + metrics.fetchesCancelled.count()).isEqualTo(rounds);
     assertThat(written.partition.waiterCount()).isZero();
   }
 

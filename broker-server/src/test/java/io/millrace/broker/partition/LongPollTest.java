@@ -4,7 +4,6 @@ import static io.millrace.broker.partition.FetchFixture.request;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.partition.FetchFixture.Fetch;
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
@@ -62,7 +61,7 @@ class LongPollTest {
   }
 
   private long parked() {
-    return fixture.counters.value(Counter.FETCHES_PARKED);
+    return (long) fixture.metrics.fetchesParked.count();
   }
 
   @Test
@@ -128,7 +127,7 @@ class LongPollTest {
     assertThat(fetch.result(0).getHighWatermark()).isEqualTo(3);
     assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(3);
     assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
-    assertThat(fixture.counters.value(Counter.FETCHES_EXPIRED)).isEqualTo(1);
+    assertThat(fixture.metrics.fetchesExpired.count()).isEqualTo(1);
   }
 
   @Test
@@ -191,7 +190,7 @@ class LongPollTest {
     assertThat(fixture.timer.waiting()).isZero();
     first.store(1);
     assertThat(fetch.done()).isFalse();
-    assertThat(fixture.counters.value(Counter.FETCHES_CANCELLED)).isEqualTo(1);
+    assertThat(fixture.metrics.fetchesCancelled.count()).isEqualTo(1);
   }
 
   @Test

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -28,7 +29,7 @@ final class PartitionFixture implements AutoCloseable {
 
   final TestClock clock = new TestClock();
   final FakeRaft raft = new FakeRaft();
-  final PartitionCounters counters = new PartitionCounters();
+  final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final List<String> faults = new ArrayList<>();
   final ByteBudget budget = new ByteBudget(1 << 28);
   final PartitionId id;
@@ -70,7 +71,7 @@ final class PartitionFixture implements AutoCloseable {
     return new Partition(
         id,
         new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 1000, 0),
-        TestEnvironments.of(clock.cluster, budget, counters, faults::add),
+        TestEnvironments.of(clock.cluster, budget, metrics, faults::add),
         raft,
         log);
   }

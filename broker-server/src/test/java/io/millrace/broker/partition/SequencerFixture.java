@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.ConsumerGroupTable;
@@ -27,7 +28,7 @@ final class SequencerFixture {
   final TestClock clock = new TestClock();
   final FakeRaft raft = new FakeRaft();
   final ByteBudget budget;
-  final PartitionCounters counters = new PartitionCounters();
+  final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final List<String> faults = new ArrayList<>();
   final PartitionState<Proposal.OfRecords> state;
   volatile long heldBytes;
@@ -47,7 +48,7 @@ final class SequencerFixture {
         new Sequencer(
             ID,
             settings,
-            TestEnvironments.of(clock.cluster, budget, counters, faults::add),
+            TestEnvironments.of(clock.cluster, budget, metrics, faults::add),
             raft,
             state.producers(),
             () -> heldBytes);

@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
@@ -107,7 +108,10 @@ class SequencerRaceTest {
           SequencerFixture.ID,
           new PartitionSettings(1 << 20, 2_000, 16, 1_000_000, 100, 0),
           TestEnvironments.of(
-              new TestClock().cluster, budget, new PartitionCounters(), faults::add),
+              new TestClock().cluster,
+              budget,
+              new PartitionMetrics(new SimpleMeterRegistry()),
+              faults::add),
           raft,
           state.producers(),
           () -> 0);

@@ -4,7 +4,6 @@ import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.partition.PartitionCounters.Counter;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -50,7 +49,7 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(first.join()).isEqualTo(AppendResult.ack(0, 5, false));
     assertThat(second.join().baseOffset()).isEqualTo(3);
-    assertThat(fixture.counters.value(Counter.BATCHES_ACKNOWLEDGED)).isEqualTo(2);
+    assertThat(fixture.metrics.commitLatency.count()).isEqualTo(2);
   }
 
   @Test
@@ -76,7 +75,7 @@ class SequencerTest {
     assertThat(retry.join().term()).isEqualTo(1);
     assertThat(retry.join().duplicate()).isTrue();
     assertThat(fixture.stored()).hasSize(1);
-    assertThat(fixture.counters.value(Counter.DUPLICATES_ACKNOWLEDGED)).isEqualTo(1);
+    assertThat(fixture.metrics.duplicates.count()).isEqualTo(1);
   }
 
   @Test
@@ -144,7 +143,7 @@ class SequencerTest {
     assertThat(code(fixture.send(Batches.plain(1, 1024 * 1024 + 128))))
         .isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(fixture.raft.proposals()).isZero();
-    assertThat(fixture.counters.producesRejected(ErrorCode.CORRUPT_BATCH)).isEqualTo(1);
+    assertThat(fixture.metrics.produceErrors(ErrorCode.CORRUPT_BATCH).count()).isEqualTo(1);
   }
 
   @Test
@@ -185,7 +184,7 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(again.join().baseOffset()).isEqualTo(1);
     assertThat(again.join().duplicate()).isFalse();
-    assertThat(fixture.counters.value(Counter.OUTCOMES_UNKNOWN)).isEqualTo(2);
+    assertThat(fixture.metrics.produceErrors(ErrorCode.OUTCOME_UNKNOWN).count()).isEqualTo(2);
   }
 
   @Test
@@ -286,7 +285,7 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     assertThat(fixture.send(second)).isNotDone();
-    assertThat(fixture.counters.producesRejected(ErrorCode.THROTTLED)).isEqualTo(1);
+    assertThat(fixture.metrics.produceErrors(ErrorCode.THROTTLED).count()).isEqualTo(1);
   }
 
   @Test
@@ -566,7 +565,7 @@ class SequencerTest {
         .containsExactly(
             ControlType.TIME, ControlType.TIME, ControlType.TIME, ControlType.PRODUCER_EXPIRE);
     assertThat(fixture.state.producers().size()).isZero();
-    assertThat(fixture.counters.value(Counter.PRODUCERS_EXPIRED)).isEqualTo(1);
+    assertThat(fixture.metrics.producersExpired.count()).isEqualTo(1);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.UNKNOWN_PRODUCER);
     CompletableFuture<AppendResult> resumed = fixture.resume(batch(PRODUCER, 1, 1));
     fixture.raft.commitAll();

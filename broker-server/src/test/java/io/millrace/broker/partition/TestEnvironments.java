@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.DiskSpace;
@@ -19,15 +20,15 @@ public final class TestEnvironments {
   public static PartitionEnvironment of(
       ClusterClock clock,
       ByteBudget appendBudget,
-      PartitionCounters counters,
+      PartitionMetrics metrics,
       Consumer<String> onFatal) {
-    return of(clock, appendBudget, counters, onFatal, (millis, task) -> task.run());
+    return of(clock, appendBudget, metrics, onFatal, (millis, task) -> task.run());
   }
 
   static PartitionEnvironment of(
       ClusterClock clock,
       ByteBudget appendBudget,
-      PartitionCounters counters,
+      PartitionMetrics metrics,
       Consumer<String> onFatal,
       BiConsumer<Long, Runnable> onSchedule) {
     Scheduler scheduler =
@@ -51,7 +52,8 @@ public final class TestEnvironments {
         space,
         appendBudget,
         new ByteBudget(64 << 20),
-        counters,
+        metrics,
+        new EventLog(),
         new FatalErrorHandler(onFatal));
   }
 }

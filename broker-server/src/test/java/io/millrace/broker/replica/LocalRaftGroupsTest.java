@@ -2,6 +2,7 @@ package io.millrace.broker.replica;
 
 import static org.awaitility.Awaitility.await;
 
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.SoloRaft;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -14,8 +15,8 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionCounters;
 import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.TestEnvironments;
 import io.millrace.broker.peer.ClusterClock;
@@ -48,7 +49,7 @@ class LocalRaftGroupsTest {
                     TestEnvironments.of(
                         new ClusterClock(),
                         new ByteBudget(1 << 20),
-                        new PartitionCounters(),
+                        new PartitionMetrics(new SimpleMeterRegistry()),
                         what -> {
                           throw new AssertionError(what);
                         }),

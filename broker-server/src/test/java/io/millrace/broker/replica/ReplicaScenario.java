@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
@@ -136,7 +137,10 @@ final class ReplicaScenario implements KillPoints.Scenario {
     boolean bootChanged = !disk.bootId().equals(recoveredBoot);
     files =
         new ReplicaLoader(disk, hardState, spec, bootChanged)
-            .load(new ReplicaLogListener(hardState, spec, () -> {}), bootChanged);
+            .load(
+                new ReplicaLogListener(
+                    hardState, spec, () -> {}, new SimpleMeterRegistry().timer("fsync")),
+                bootChanged);
     log = files.log();
   }
 

@@ -13,7 +13,8 @@ record BrokerTraffic(BrokerStatusResponse before, BrokerStatusResponse after) {
   Map<String, Double> requestRates() {
     var rates = new TreeMap<String, Double>();
     for (ApiKind kind : ApiKind.values()) {
-      double rate = rate("net.requests." + kind.name(), kind == ApiKind.BROKER_STATUS ? 1 : 0);
+      String timer = "millrace.request.duration,api=" + kind + ",protocol=native";
+      double rate = rate(timer, kind == ApiKind.BROKER_STATUS ? 1 : 0);
       if (rate > 0) {
         rates.put(kind.name(), rate);
       }
@@ -23,10 +24,11 @@ record BrokerTraffic(BrokerStatusResponse before, BrokerStatusResponse after) {
 
   Map<String, Object> usage() {
     var usage = new LinkedHashMap<String, Object>();
-    usage.put("heapMib", gauge(after, "jvm.heap.bytes") / 1024.0 / 1024);
+    usage.put("heapMib", gauge(after, "millrace.jvm.heap.used.bytes") / 1024.0 / 1024);
     usage.put("requestsPerSecond", requestRates().values().stream().reduce(0.0, Double::sum));
-    usage.put("inKibPerSecond", rate("net.bytes.in", 0) / 1024);
-    usage.put("outKibPerSecond", rate("net.bytes.out", before.getSerializedSize()) / 1024);
+    usage.put("inKibPerSecond", rate("millrace.network.received.bytes", 0) / 1024);
+    usage.put(
+        "outKibPerSecond", rate("millrace.network.sent.bytes", before.getSerializedSize()) / 1024);
     return usage;
   }
 

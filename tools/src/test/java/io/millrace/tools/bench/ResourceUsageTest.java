@@ -75,9 +75,15 @@ class ResourceUsageTest {
 
   private static BrokerStatusResponse status(long uptime, long raft, long statuses, long bytesOut) {
     var status = BrokerStatusResponse.newBuilder().setUptimeMillis(uptime);
-    status.addGaugesBuilder().setName("net.requests.RAFT").setUsed(raft);
-    status.addGaugesBuilder().setName("net.requests.BROKER_STATUS").setUsed(statuses);
-    status.addGaugesBuilder().setName("net.bytes.out").setUsed(bytesOut);
+    status
+        .addGaugesBuilder()
+        .setName("millrace.request.duration,api=RAFT,protocol=native")
+        .setUsed(raft);
+    status
+        .addGaugesBuilder()
+        .setName("millrace.request.duration,api=BROKER_STATUS,protocol=native")
+        .setUsed(statuses);
+    status.addGaugesBuilder().setName("millrace.network.sent.bytes").setUsed(bytesOut);
     return status.build();
   }
 }

@@ -1,0 +1,75 @@
+package io.millrace.broker.monitor;
+
+import static io.millrace.broker.monitor.SampledMetric.Type.SUM;
+
+import io.micrometer.core.instrument.Tags;
+import io.millrace.broker.cluster.ClusterPeers;
+import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.ReplicaManager;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Samples the size and replication of partitions, without taking the locks of Raft nodes. */
+public final class ReplicationMetrics {
+
+  private final MetadataGroup metadata;
+  private final ReplicaManager replicas;
+  private final LeaderDirectory leaders;
+  private final ClusterPeers peers;
+  private final SampledMetric size;
+  private final SampledMetric led;
+  private final SampledMetric underReplicated;
+  private final SampledMetric leaderless;
+
+  public ReplicationMetrics(
+      Sampler sampler,
+      MetadataGroup metadata,
+      ReplicaManager replicas,
+      LeaderDirectory leaders,
+      ClusterPeers peers) {
+    this.metadata = metadata;
+    this.replicas = replicas;
+    this.leaders = leaders;
+    this.peers = peers;
+    size = sampler.metric(SUM, "millrace.partition.size.bytes", "Size of the local replica");
+    led = sampler.metric(SUM, "millrace.partitions.led", "Partitions that this broker leads");
+    underReplicated =
+        sampler.metric(
+            SUM,
+            "millrace.partitions.under.replicated",
+            "Led partitions with a replica that is down or lagging");
+    leaderless =
+        sampler.metric(
+            SUM,
+            "millrace.partitions.leaderless",
+            "Partitions for which this broker knows no live leader");
+  }
+
+  public void sample() {
+    List<Integer> livePeers = new ArrayList<>(peers.all());
+    livePeers.removeAll(peers.notUp());
+    for (TopicEntry topic : metadata.state().topics()) {
+      for (int partition = 0; partition < topic.partitions().size(); partition++) {
+        sample(topic, partition, livePeers);
+      }
+    }
+  }
+
+  private void sample(TopicEntry topic, int partition, List<Integer> livePeers) {
+    Tags tags = Tags.of("topic", topic.name());
+    Replica replica = replicas.running(new RaftGroupId(topic.id(), partition).groupName());
+    if (replica != null) {
+      size.add(tags.and("partition", String.valueOf(partition)), replica.log().sizeBytes());
+    }
+    boolean ledHere = replica != null && replica.isLeader();
+    boolean ledElsewhere = livePeers.contains(leaders.leader(topic.id(), partition).broker());
+    long inSync = ledHere ? 1 + livePeers.stream().filter(replica::canTransferTo).count() : 0;
+    led.add(tags, ledHere ? 1 : 0);
+    underReplicated.add(tags, ledHere && inSync < topic.settings().getReplicas() ? 1 : 0);
+    leaderless.add(tags, ledHere || ledElsewhere ? 0 : 1);
+  }
+}
