@@ -26,3 +26,7 @@ done
 
 echo "Downloading kafkajs"
 npm install --silent --no-save --no-audit --prefix target kafkajs@2.2.4
+
+echo "Compiling programs"
+javac -proc:none -d target/classes \
+  -cp 'target/lib/kafka/*:target/lib/spring/*:target/lib/flink/*' programs/*.java

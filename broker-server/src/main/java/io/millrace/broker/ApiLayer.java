@@ -30,7 +30,6 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
-import java.util.function.BooleanSupplier;
 import org.slf4j.LoggerFactory;
 
 /** Wires the request handlers and the server that calls them. */
@@ -42,6 +41,7 @@ final class ApiLayer {
   final NettyServer server;
   final DecompressionQueue decompression;
   final MetadataApis metadataApis;
+  final GroupApis groupApis;
 
   private final Routes routes = new Routes();
   private final BrokerContext context;
@@ -81,6 +81,18 @@ final class ApiLayer {
             producerIds,
             context.diskSpace,
             LIMITS);
+    groupApis =
+        new GroupApis(
+            context.self.id(),
+            cluster.groups,
+            cluster.metadata,
+            cluster.registrar::isCaughtUp,
+            cluster.leaders,
+            partitions.local,
+            context.events,
+            context.timer,
+            context.readPool,
+            LIMITS);
     addDataRoutes();
     addClusterRoutes();
     addAdminRoutes();
@@ -97,7 +109,6 @@ final class ApiLayer {
   private void addClusterRoutes() {
     int id = context.self.id();
     MetadataService metadata = cluster.metadata;
-    BooleanSupplier caughtUp = cluster.registrar::isCaughtUp;
     new HandshakeApis(
             context.self,
             context.config.get(BrokerConfig.MAX_FRAME_BYTES),
@@ -108,18 +119,7 @@ final class ApiLayer {
             new DeduplicatingErrorLog(LoggerFactory.getLogger(HandshakeApis.class)))
         .register(routes);
     metadataApis.register(routes);
-    new GroupApis(
-            id,
-            cluster.groups,
-            metadata,
-            caughtUp,
-            cluster.leaders,
-            partitions.local,
-            context.events,
-            context.timer,
-            context.readPool,
-            LIMITS)
-        .register(routes);
+    groupApis.register(routes);
     routes.add(
         ApiKind.BARRIER_PROGRESS,
         (request, responder) ->

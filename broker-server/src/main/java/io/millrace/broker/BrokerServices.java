@@ -2,10 +2,12 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
 import io.millrace.broker.api.DecompressionQueue;
+import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.cluster.BrokerLiveness;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
@@ -15,6 +17,7 @@ import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.peer.PeerClient;
 import io.netty.util.Timer;
 import java.util.concurrent.Executor;
 
@@ -86,6 +89,18 @@ public final class BrokerServices {
 
   public MetadataApis metadataApis() {
     return api.metadataApis;
+  }
+
+  public GroupApis groups() {
+    return api.groupApis;
+  }
+
+  public MetadataGroup metadataGroup() {
+    return raft.metadataGroup;
+  }
+
+  public PeerClient peerClient() {
+    return new PeerClient(raft.network);
   }
 
   public FetchCoordinator fetches() {

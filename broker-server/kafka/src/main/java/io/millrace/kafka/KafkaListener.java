@@ -6,6 +6,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
+import io.millrace.kafka.group.KafkaGroups;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaProtocol;
 import java.io.IOException;
@@ -13,6 +14,8 @@ import java.net.InetSocketAddress;
 
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
 public final class KafkaListener implements Listener {
+
+  private KafkaGroups groups;
 
   @Override
   public ConfigKey<HostPort> setting() {
@@ -30,14 +33,21 @@ public final class KafkaListener implements Listener {
     new ProduceApis(broker, partitions).register(apis);
     new FetchApi(broker, partitions).register(apis);
     new LogOffsetApis(broker, partitions).register(apis);
+    groups = new KafkaGroups(broker, apis);
     var budget = new ByteBudget(broker.config().get(BrokerConfig.NETWORK_IN_BYTES));
     var protocol = new KafkaProtocol(apis, budget);
-HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
-if (forwarded != null) { broker.server().listen(forwarded.resolve(), true, protocol); }
-return broker.server().listen(broker.config().get(setting()).resolve(), false, protocol);
+    HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
+    if (forwarded != null) {
+      broker.server().listen(forwarded.resolve(), true, protocol);
+    }
+    return broker.server().listen(broker.config().get(setting()).resolve(), false, protocol);
   }
 
   /** The broker's server closes the port and its connections. */
   @Override
-  public void close() {}
+  public void close() {
+    if (groups != null) {
+      groups.close();
+    }
+  }
 }

@@ -42,6 +42,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 
@@ -172,7 +173,11 @@ public record GroupApis(
   }
 
   private void commit(RequestContext request, Responder responder) {
-    CommitRequest header = request.header(CommitRequest.parser());
+    responder.respondWhenDone(commit(request.header(CommitRequest.parser())));
+  }
+
+  /** Commits offsets in partitions that this broker leads. Throws if the request is invalid. */
+  public CompletableFuture<CommitResponse> commit(CommitRequest header) {
     check(header.getGroup(), header.getPartitionsCount());
     var writes = new PartitionWrites<CommitResult>(partitions, timer, header.getContext());
     for (CommitPartition item : header.getPartitionsList()) {
@@ -187,12 +192,17 @@ public record GroupApis(
                   .setError(error)
                   .build());
     }
-    writes.respond(
-        responder, results -> CommitResponse.newBuilder().addAllResults(results).build());
+    return writes
+        .results()
+        .thenApply(results -> CommitResponse.newBuilder().addAllResults(results).build());
   }
 
   private void erase(RequestContext request, Responder responder) {
-    GroupEraseRequest header = request.header(GroupEraseRequest.parser());
+    responder.respondWhenDone(erase(request.header(GroupEraseRequest.parser())));
+  }
+
+  /** Erases offsets in partitions that this broker leads. Throws if the request is invalid. */
+  public CompletableFuture<GroupEraseResponse> erase(GroupEraseRequest header) {
     check(header.getGroup(), header.getPartitionsCount());
     var writes = new PartitionWrites<GroupEraseResult>(partitions, timer, header.getContext());
     for (OffsetFetchPartition item : select(header.getGroup(), header.getPartitionsList())) {
@@ -208,8 +218,9 @@ public record GroupApis(
                   .setError(error)
                   .build());
     }
-    writes.respond(
-        responder, results -> GroupEraseResponse.newBuilder().addAllResults(results).build());
+    return writes
+        .results()
+        .thenApply(results -> GroupEraseResponse.newBuilder().addAllResults(results).build());
   }
 
   private void fetchOffsets(RequestContext request, Responder responder) {
@@ -225,6 +236,11 @@ public record GroupApis(
           "A request without a group needs exactly one partition, not %d",
           header.getPartitionsCount());
     }
+  }
+
+  /** Reads one group's offsets in partitions that this broker leads. */
+  public CompletableFuture<OffsetFetchResponse> fetchOffsets(OffsetFetchRequest header) {
+    return CompletableFuture.supplyAsync(() -> offsetsOfGroup(header), readers);
   }
 
   private OffsetFetchResponse offsetsOfGroup(OffsetFetchRequest header) {

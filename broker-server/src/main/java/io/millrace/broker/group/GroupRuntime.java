@@ -101,10 +101,13 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    *
    * @param describer describes a group if it belongs to the listener; runs on the coordinator
    *     thread
-   * @return the coordinator thread, which the listener's coordinator shares
    */
-  public Scheduler attachKafkaGroups(Function<String, Optional<GroupDescribeResponse>> describer) {
+  public void attachKafkaGroups(Function<String, Optional<GroupDescribeResponse>> describer) {
     kafkaGroups = describer;
+  }
+
+  /** Returns the coordinator thread, which the Kafka listener's coordinator shares. */
+  public Scheduler thread() {
     return scheduler;
   }
 

@@ -32,7 +32,7 @@ public final class GroupOffsetManager {
   /** Enforced by the leader only. Replicas always apply what the log contains. */
   static final int MAX_GROUPS = 10_000;
 
-  static final int MAX_METADATA_CHARS = 4096;
+  public static final int MAX_METADATA_CHARS = 4096;
 
   /**
    * A group's progress in this partition.

@@ -2,8 +2,10 @@ package io.millrace.kafka.group;
 
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.stream.Collectors;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -19,6 +21,14 @@ final class Futures {
   static <T> CompletableFuture<List<T>> all(Collection<CompletableFuture<T>> futures) {
     return CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new))
         .thenApply(done -> futures.stream().map(CompletableFuture::join).toList());
+  }
+
+  static <K, V> CompletableFuture<Map<K, V>> all(Map<K, CompletableFuture<V>> futures) {
+    return all(futures.values())
+        .thenApply(
+            done ->
+                futures.keySet().stream()
+                    .collect(Collectors.toMap(key -> key, key -> futures.get(key).join())));
   }
 
   /**

@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# Runs third-party Kafka clients against a broker and checks their results. Run install.sh first.
+#
+#   run.sh HOST:PORT [SCENARIO...]   against a disposable Millrace or Kafka cluster
+#   run.sh kafka [SCENARIO...]       against a temporary single node of Apache Kafka, for comparison
+#
+# Without names, all scenarios run. The output of each is in target/logs.
+set -euo pipefail
+cd "$(dirname "$0")"
+source scenarios.sh
+
+JAVA=(java -Xmx1g -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn)
+
+limited() { timeout --foreground 300 "$@"; }
+
+# jvm STACK ARGS...: runs Java with the jars of a profile in stacks.xml.
+jvm() { limited "${JAVA[@]}" -cp "target/classes:target/lib/$1/*" "${@:2}"; }
+
+tool() { jvm kafka "org.apache.kafka.tools.$1" --bootstrap-server "$BOOTSTRAP" "${@:2}"; }
+
+free_port() {
+  python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'
+}
+
+eventually() {
+  local deadline=$((SECONDS + 240))
+  until "$@"; do
+    ((SECONDS < deadline)) || { echo "Timed out waiting for: $*" >&2; return 1; }
+    sleep 1
+  done
+}
+
+# Gives the current shell a directory $WORK. On exit, deletes it and stops the background jobs.
+use_work_directory() {
+  WORK=$(mktemp -d)
+  trap 'jobs -pr | xargs -r kill; wait; rm -rf "$WORK"' EXIT
+}
+
+start_kafka() {
+  BOOTSTRAP=127.0.0.1:$(free_port)
+  local controller=127.0.0.1:$(free_port) config=$WORK/server.properties
+  cat >"$config" <<END
+process.roles=broker,controller
+node.id=1
+controller.quorum.voters=1@$controller
+controller.listener.names=CONTROLLER
+listeners=PLAINTEXT://$BOOTSTRAP,CONTROLLER://$controller
+log.dirs=$WORK/data
+offsets.topic.replication.factor=1
+END
+  jvm kafka kafka.tools.StorageTool format --cluster-id compat --config "$config"
+  "${JAVA[@]}" -cp 'target/lib/kafka/*' kafka.Kafka "$config" &
+  eventually kcat -L -b "$BOOTSTRAP"
+}
+
+(($#)) || { sed -n '2,7s/^# \?//p' run.sh >&2; exit 2; }
+[[ -d target/node_modules ]] || { echo "Run $PWD/install.sh first" >&2; exit 2; }
+export BOOTSTRAP=$1
+logs=$PWD/target/logs/${1%%[:,]*}
+shift
+mkdir -p "$logs"
+use_work_directory
+[[ $BOOTSTRAP != kafka ]] || start_kafka &>"$logs/server.log"
+
+failures=0
+set +e # Testing the subshell's status with `if` would disable `set -e` inside it.
+for scenario in ${*:-$(compgen -A function scenario_ | cut -d_ -f2-)}; do
+  printf '%-14s ' "$scenario"
+  started=$SECONDS
+  (
+    set -ex
+    use_work_directory
+    export WORK NAME=${scenario//_/-}-$RANDOM$RANDOM
+    "scenario_$scenario"
+  ) &>"$logs/$scenario.log" </dev/null
+  if (($? == 0)); then
+    echo "passed in $((SECONDS - started)) s"
+  else
+    echo "FAILED, see $logs/$scenario.log"
+    failures=$((failures + 1))
+  fi
+done
+exit $((failures > 0))

@@ -1,0 +1,166 @@
+# The scenarios of run.sh. A scenario fails if any of its commands fails. It and its programs get
+# the variables BOOTSTRAP, WORK (a temporary directory) and NAME (an unused topic and group name).
+
+create_topic() { tool TopicCommand --create --topic "$1" --partitions 3; }
+groups() { tool consumer.group.ConsumerGroupCommand "$@"; }
+records() { seq "$1" "$2" | awk '{ print "key" $1 % 17 ":value" $1 }'; }
+
+# Checks that the input has a line that matches a pattern, and logs the input.
+contains() { awk -v pattern="$1" '{ print } $0 ~ pattern { found = 1 } END { exit !found }'; }
+
+# Checks that the input has exactly the records FROM to TO, in order for each key.
+is_records() { sort -s -t: -k1,1 | diff - <(records "$1" "$2" | sort -s -t: -k1,1); }
+
+# round_trip CLIENT...: `CLIENT produce` sends the key:value lines of its input, and
+# `CLIENT consume COUNT` prints records as a group member. A second member must resume from the
+# offsets of the first. Clients use their default settings, but start at the earliest offset.
+round_trip() {
+  create_topic "$NAME"
+  records 1 1000 | "$@" produce
+  "$@" consume 1000 | is_records 1 1000
+  records 1001 1500 | "$@" produce
+  "$@" consume 500 | is_records 1001 1500
+}
+
+kcat_client() {
+  case $1 in
+    produce) limited kcat -b "$BOOTSTRAP" -P -K: -t "$NAME" ;;
+    consume)
+      limited kcat -b "$BOOTSTRAP" -K: -c "$2" -X auto.offset.reset=earliest -G "$NAME" "$NAME" ;;
+  esac
+}
+
+console_client() {
+  case $1 in
+    produce)
+      tool ConsoleProducer --topic "$NAME" \
+        --reader-property parse.key=true --reader-property key.separator=: ;;
+    consume)
+      tool consumer.ConsoleConsumer --topic "$NAME" --group "$NAME" --from-beginning \
+        --max-messages "$2" \
+        --formatter-property print.key=true --formatter-property key.separator=: | grep '^key' ;;
+  esac
+}
+
+scenario_java_3() { round_trip jvm clients-3 JavaClient; }
+scenario_java_4() { round_trip jvm kafka JavaClient; }
+scenario_spring() { round_trip jvm spring SpringClient; }
+scenario_kcat() { round_trip kcat_client; }
+scenario_kafkajs() { NODE_PATH=target/node_modules round_trip limited node programs/client.js; }
+scenario_python() { round_trip limited /usr/bin/python3 programs/client.py; }
+scenario_console_tools() { round_trip console_client; }
+scenario_streams() { jvm kafka WindowCount; }
+
+scenario_topic_tool() {
+  tool TopicCommand --create --topic "$NAME" --partitions 2 --config retention.ms=3600000
+  tool TopicCommand --alter --topic "$NAME" --partitions 4
+  (! tool TopicCommand --alter --topic "$NAME" --partitions 3) 2>&1 | contains InvalidPartitions
+  tool TopicCommand --describe --topic "$NAME" | contains 'PartitionCount: 4.*retention.ms=3600000'
+  tool TopicCommand --list | contains "$NAME"
+  tool TopicCommand --delete --topic "$NAME"
+  tool TopicCommand --list | (! contains "$NAME")
+}
+
+has_no_lag() { groups --describe --group "$NAME" | contains ' 0 +100 +100 +0 +rdkafka-'; }
+
+scenario_group_tool() {
+  create_topic "$NAME"
+  records 1 100 | limited kcat -b "$BOOTSTRAP" -P -K: -t "$NAME" -p 0
+  kcat -b "$BOOTSTRAP" -X auto.offset.reset=earliest -G "$NAME" "$NAME" >/dev/null &
+  local member=$!
+  eventually has_no_lag
+  groups --list --state stable | contains "$NAME"
+  groups --describe --group "$NAME" --members --verbose | contains "$NAME:0,1,2"
+  (groups --delete --group "$NAME" || true) 2>&1 | contains GroupNotEmpty
+  kill "$member"
+  wait "$member"
+
+  groups --reset-offsets --group "$NAME" --topic "$NAME:0" --to-offset 60 --execute
+  kcat_client consume 40 | is_records 61 100
+  groups --delete-offsets --group "$NAME" --topic "$NAME:0" | contains Successful
+  kcat_client consume 100 | is_records 1 100
+  groups --delete --group "$NAME" | contains successful
+  groups --list | (! contains "$NAME")
+}
+
+scenario_perf_tools() {
+  create_topic "$NAME"
+  tool ProducerPerformance --topic "$NAME" --num-records 100000 --record-size 100 --throughput -1 |
+    contains '^100000 records sent'
+  tool ConsumerPerformance --topic "$NAME" --num-records 100000 --timeout 120000 |
+    contains ', 100000, '
+}
+
+scenario_flink() {
+  create_topic "$NAME"
+  create_topic "$NAME-out"
+  records 1 1000 | tr a-z A-Z | sed -E 's/^([^:]*).*/\1:&/' | kcat_client produce
+  jvm flink FlinkJob 1000
+  limited kcat -b "$BOOTSTRAP" -C -e -t "$NAME-out" | is_records 1 1000
+}
+
+start_postgres() {
+  local bin user=()
+  bin=$(dirname "$(compgen -G '/usr/lib/postgresql/*/bin/initdb' | tail -1)")
+  export PGHOST=127.0.0.1 PGPORT=$(free_port) PGUSER=postgres
+  if ((EUID == 0)); then # PostgreSQL does not run as root.
+    chown postgres "$WORK"
+    user=(setpriv --reuid postgres --regid postgres --init-groups)
+  fi
+  "${user[@]}" "$bin/initdb" --no-sync --auth trust -U postgres "$WORK/db"
+  "${user[@]}" "$bin/postgres" -D "$WORK/db" -h "$PGHOST" -k "$WORK" -c wal_level=logical &
+  eventually pg_isready
+}
+
+# Distributed mode uses the group protocol and keeps all state in compacted topics.
+start_connect() {
+  rest=http://127.0.0.1:$(free_port)
+  mkdir -p "$WORK/plugins"
+  cp -r target/lib/debezium "$WORK/plugins"
+  cat >"$WORK/connect.properties" <<END
+bootstrap.servers=$BOOTSTRAP
+group.id=$NAME
+listeners=$rest
+plugin.path=$WORK/plugins
+plugin.discovery=service_load
+key.converter=org.apache.kafka.connect.json.JsonConverter
+value.converter=org.apache.kafka.connect.json.JsonConverter
+END
+  for store in config offset status; do
+    echo "$store.storage.topic=$NAME-$store"
+    echo "$store.storage.replication.factor=-1"
+  done >>"$WORK/connect.properties"
+  "${JAVA[@]}" -cp 'target/lib/kafka/*' org.apache.kafka.connect.cli.ConnectDistributed \
+    "$WORK/connect.properties" &
+  worker=$!
+  eventually curl -fs --noproxy '*' "$rest/health"
+}
+
+# Checks the operations that Debezium has published, ordered by row id.
+has_changes() {
+  [[ $(limited kcat -b "$BOOTSTRAP" -C -e -q -K '\t' -t "$NAME.public.orders" |
+    python3 programs/changes.py) == "$1" ]]
+}
+
+scenario_debezium() {
+  start_postgres
+  psql -c "create table orders (id int primary key, item text)" \
+    -c "insert into orders values (1, 'tea')"
+  start_connect
+  curl --fail-with-body -sS --noproxy '*' -X PUT "$rest/connectors/orders/config" \
+    -H 'Content-Type: application/json' -d @- <<END
+{"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
+ "database.hostname": "$PGHOST", "database.port": "$PGPORT", "database.user": "postgres",
+ "database.dbname": "postgres", "topic.prefix": "$NAME"}
+END
+  eventually has_changes '1:r:tea'
+  psql -c "update orders set item = 'jam'" -c "insert into orders values (2, 'rye')"
+  eventually has_changes '1:r:tea 1:u:jam 2:c:rye'
+
+  # A new worker must find the connector and its position, and not take a second snapshot.
+  kill "$worker"
+  wait "$worker" || true
+  psql -c "delete from orders where id = 2"
+  start_connect
+  eventually has_changes '1:r:tea 1:u:jam 2:c:rye 2:d 2:tombstone'
+}

@@ -1,0 +1,118 @@
+package io.millrace.kafka.group;
+
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.protocol.message.AssignedPartition;
+import io.millrace.protocol.message.GroupDescribeResponse;
+import io.millrace.protocol.message.GroupPhase;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeSet;
+import org.apache.kafka.clients.consumer.internals.ConsumerProtocol;
+import org.apache.kafka.common.GroupState;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.message.DescribeGroupsResponseData.DescribedGroup;
+import org.apache.kafka.common.message.DescribeGroupsResponseData.DescribedGroupMember;
+
+/** Describes groups, so that the tools of either protocol show both native and Kafka members. */
+final class GroupDescriptions {
+
+  private GroupDescriptions() {}
+
+  static DescribedGroup toKafka(String name, ClassicGroup group) {
+    boolean stable = group.state() == GroupState.STABLE;
+    var result = new DescribedGroup().setGroupId(name).setGroupState(group.state().toString());
+    result.setProtocolType(group.protocolType()).setProtocolData(stable ? group.protocol() : "");
+    for (ClassicMember member : group.members()) {
+      var described = new DescribedGroupMember().setMemberId(member.id());
+      described.setGroupInstanceId(member.instance());
+      described.setClientId(member.image.getClientId()).setClientHost(member.image.getHost());
+      if (stable) {
+        described.setMemberMetadata(member.metadata(group.protocol()).toByteArray());
+        described.setMemberAssignment(member.image.getAssignment().toByteArray());
+      }
+      result.members().add(described);
+    }
+    return result;
+  }
+
+  /** Describes native members by their target assignments. */
+  static DescribedGroup toKafka(ConsumerGroupEntry group, MetadataState metadata) {
+    var result =
+        new DescribedGroup().setGroupId(group.name()).setGroupState(GroupState.STABLE.toString());
+    result.setProtocolType(ConsumerProtocol.PROTOCOL_TYPE).setProtocolData(group.assignor());
+    for (MemberEntry member : group.members().values()) {
+      List<TopicPartition> assignment = new ArrayList<>();
+      for (GroupPartition partition : member.target().keySet()) {
+        TopicEntry topic = metadata.topic(partition.topicId());
+        if (topic != null) {
+          assignment.add(new TopicPartition(topic.name(), partition.partition()));
+        }
+      }
+      var described =
+          new DescribedGroupMember().setMemberId(member.id()).setClientId(member.clientId());
+      result.members().add(described.setMemberAssignment(ConsumerPayloads.assignment(assignment)));
+    }
+    return result;
+  }
+
+  static GroupDescribeResponse toNative(
+      String name, ClassicGroup group, MetadataState metadata, long nowMillis) {
+    var result = GroupDescribeResponse.newBuilder().setGroup(name).setKafka(true);
+    result.setEpoch(group.generation()).setAssignor(group.protocol());
+    result.setPhase(
+        switch (group.state()) {
+          case EMPTY -> GroupPhase.PHASE_EMPTY;
+          case STABLE -> GroupPhase.PHASE_STABLE;
+          default -> GroupPhase.PHASE_REBALANCING;
+        });
+    Set<String> subscribed = new TreeSet<>();
+    for (ClassicMember member : group.members()) {
+      Set<String> topics = group.topics(member).orElse(Set.of());
+      subscribed.addAll(topics);
+      result
+          .addMembersBuilder()
+          .setMember(member.id())
+          .setInstance(member.image.getInstance())
+          .setClientId(member.image.getClientId())
+          .setHost(member.image.getHost())
+          .setSessionTimeoutMillis(member.image.getSessionTimeoutMillis())
+          .setHeartbeatAgeMillis(nowMillis - member.lastSeenMillis)
+          .addAllTopics(topics)
+          .addAllAssigned(assigned(group, member, metadata));
+    }
+    for (TopicEntry topic :
+        subscribed.stream().map(metadata::topic).filter(Objects::nonNull).toList()) {
+      result
+          .addTopicsBuilder()
+          .setTopicId(PartitionId.toBytes(topic.id()))
+          .setTopic(topic.name())
+          .setPartitions(topic.partitions().size());
+    }
+    return result.build();
+  }
+
+  private static List<AssignedPartition> assigned(
+      ClassicGroup group, ClassicMember member, MetadataState metadata) {
+    List<AssignedPartition> assigned = new ArrayList<>();
+    for (TopicPartition partition :
+        ConsumerPayloads.partitions(group.protocolType(), member.image.getAssignment())) {
+      TopicEntry topic = metadata.topic(partition.topic());
+      if (topic != null) {
+        assigned.add(
+            AssignedPartition.newBuilder()
+                .setTopicId(PartitionId.toBytes(topic.id()))
+                .setTopic(topic.name())
+                .setPartition(partition.partition())
+                .build());
+      }
+    }
+    return assigned;
+  }
+}

@@ -1,0 +1,38 @@
+package io.millrace.kafka.group;
+
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.OffsetFetchResult;
+import java.util.Collection;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+
+/**
+ * The replicated storage of one group. All futures complete normally, on the coordinator thread,
+ * and after the call has returned.
+ */
+interface GroupStorage {
+
+  /**
+   * The result of a commit or an erasure in one partition.
+   *
+   * @param fenceEpoch the partition's fence epoch, or 0 if it is unknown
+   */
+  record WriteResult(ErrorCode code, long fenceEpoch) {}
+
+  /**
+   * Appends to the metadata log. Returns the entry's index, or 0 unless it is known to be applied.
+   */
+  CompletableFuture<Long> append(MetadataCommand command);
+
+  /** Overwrites committed offsets. An empty value erases the partition's offset. */
+  Map<GroupPartition, CompletableFuture<WriteResult>> write(
+      Map<GroupPartition, Optional<OffsetAndMetadata>> offsets, long fenceEpoch);
+
+  /** Reads committed offsets from the partition leaders. */
+  Map<GroupPartition, CompletableFuture<OffsetFetchResult>> read(
+      Collection<GroupPartition> partitions);
+}

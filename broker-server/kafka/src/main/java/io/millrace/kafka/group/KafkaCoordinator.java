@@ -1,0 +1,320 @@
+package io.millrace.kafka.group;
+
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.protocol.message.GroupDescribeResponse;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.protocol.Errors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Holds the groups of Kafka clients while this broker is the metadata leader.
+ *
+ * <p>A loaded group is a cache of its metadata entry. It is discarded and loaded again when the
+ * term changes, a write to the metadata log fails, or the native coordinator changes the entry, as
+ * a forced reset does.
+ *
+ * <p>All state is confined to the native coordinator's thread, which {@link #submit} enters.
+ */
+final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
+
+  private static final Logger LOG = LoggerFactory.getLogger(KafkaCoordinator.class);
+
+  private static final int MAX_GROUPS = 10_000;
+  private static final long MAX_BYTES = 32 << 20;
+  private static final int MAX_ID_PREFIX_CHARS = 100;
+  private static final long TICK_MILLIS = 100;
+
+  /** As in Kafka, a group with neither members nor offsets is deleted after this time. */
+  private static final long EXPIRY_MILLIS = 600_000;
+
+  /** A loaded group. */
+  final class Group implements ClassicGroup.Environment {
+    final ReplicatedGroup replicated;
+    final ClassicGroup membership;
+    private final String name;
+    private long expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+    private boolean deleting;
+
+    private Group(String name) {
+      this.name = name;
+      replicated =
+          new ReplicatedGroup(
+              name, entry(name), new ClusterGroupStorage(services, thread, term, name));
+      membership = new ClassicGroup(replicated.image(), this);
+    }
+
+    @Override
+    public long nowMillis() {
+      return thread.nowMillis();
+    }
+
+    @Override
+    public String newMemberId(String prefix) {
+      return prefix.length() > MAX_ID_PREFIX_CHARS
+          ? UUID.randomUUID().toString()
+          : prefix + "-" + UUID.randomUUID();
+    }
+
+    @Override
+    public long freeBytes() {
+      return MAX_BYTES
+          - groups.values().stream().mapToLong(group -> group.membership.bytes()).sum();
+    }
+
+    @Override
+    public CompletableFuture<Void> store(ClassicGroupImage image) {
+      expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+      return replicated.store(image);
+    }
+
+    private boolean isIdle() {
+      return !deleting && membership.isUnused() && replicated.isIdle();
+    }
+  }
+
+  private final BrokerServices services;
+  private final MetadataGroup metadata;
+  private final GroupRuntime nativeGroups;
+  private final Scheduler thread;
+  private final Map<String, Group> groups = new HashMap<>();
+  private final AtomicBoolean tickScheduled = new AtomicBoolean();
+  private volatile boolean closed;
+
+  /** The term in which the groups were loaded, or 0 if this broker is not the coordinator. */
+  private long term;
+
+  private boolean expiring;
+
+  KafkaCoordinator(BrokerServices services) {
+    this.services = services;
+    metadata = services.metadataGroup();
+    nativeGroups = services.groups().coordinator();
+    thread = nativeGroups.thread();
+  }
+
+  void start() {
+    nativeGroups.attachKafkaGroups(this::describe);
+    metadata.addListener(this);
+    metadataChanged();
+  }
+
+  /** Returns the id of the broker that is the coordinator, or 0 if it is unknown. Thread-safe. */
+  int brokerId() {
+    return metadata.isReady() ? services.identity().id() : metadata.leader();
+  }
+
+  /**
+   * Runs an action on the coordinator thread, provided that a majority confirms this coordinator.
+   */
+  <T> CompletableFuture<T> submit(Supplier<CompletableFuture<T>> action) {
+    return CompletableFuture.supplyAsync(
+            () -> {
+              checkTerm();
+              if (term == 0) {
+                throw Errors.NOT_COORDINATOR.exception();
+              }
+              if (!metadata.isFresh() || state().featureLevel() < MetadataState.MAX_FEATURE_LEVEL) {
+                throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
+              }
+              return action.get();
+            },
+            task -> thread.schedule(0, task))
+        .thenCompose(Function.identity());
+  }
+
+  MetadataState state() {
+    return metadata.state();
+  }
+
+  ConsumerGroupEntry entry(String name) {
+    return state().groups().get(name);
+  }
+
+  /** Throws if a name cannot be used for a consumer group. Thread-safe. */
+  void checkName(String name) {
+    String problem = GroupNames.validate(name);
+    if (problem != null) {
+      throw Errors.INVALID_GROUP_ID.exception(problem);
+    }
+  }
+
+  /**
+   * Returns a group for reading. One that Kafka clients do not use has no members and is not kept.
+   */
+  Group get(String name) {
+    checkName(name);
+    Group group = find(name);
+    return group != null ? group : new Group(name);
+  }
+
+  /**
+   * Returns a group for writing, and creates it if necessary.
+   *
+   * @param conflict the error to throw if the group has native members
+   */
+  Group acquire(String name, Errors conflict) {
+    Group group = get(name);
+    if (group.replicated.hasNativeMembers()) {
+      throw conflict.exception();
+    }
+    if (group.deleting || nativeGroups.isHeld(name)) {
+      throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
+    }
+    if (groups.size() >= MAX_GROUPS && entry(name) == null && !groups.containsKey(name)) {
+      throw Errors.POLICY_VIOLATION.exception();
+    }
+    groups.put(name, group);
+    scheduleTick();
+    return group;
+  }
+
+  /** Returns an up-to-date group, or null if Kafka clients do not use it. */
+  private Group find(String name) {
+    ConsumerGroupEntry entry = entry(name);
+    if (groups.containsKey(name) && groups.get(name).replicated.isStale(entry)) {
+      unload(name);
+    }
+    return isStored(name) ? groups.computeIfAbsent(name, Group::new) : groups.get(name);
+  }
+
+  private boolean isStored(String name) {
+    ConsumerGroupEntry entry = entry(name);
+    return entry != null && entry.classic() != null;
+  }
+
+  private void unload(String name) {
+    Group group = groups.remove(name);
+    group.membership.close();
+    group.replicated.close();
+  }
+
+  private Optional<GroupDescribeResponse> describe(String name) {
+    checkTerm();
+    return Optional.ofNullable(term == 0 ? null : find(name))
+        .filter(group -> !group.membership.protocolType().isEmpty())
+        .map(
+            group ->
+                GroupDescriptions.toNative(name, group.membership, state(), thread.nowMillis()));
+  }
+
+  /** Reads a group's offsets in every partition of the cluster. */
+  CompletableFuture<Map<GroupPartition, OffsetAndMetadata>> readAll(Group group) {
+    return group.replicated.read(
+        state().groupKeys().stream()
+            .filter(key -> !key.isMetadata())
+            .map(key -> new GroupPartition(key.topicId(), key.partition()))
+            .toList());
+  }
+
+  /** Deletes a group without members, and its offsets. */
+  CompletableFuture<Void> delete(String name) {
+    Group group = acquire(name, Errors.NON_EMPTY_GROUP);
+    if (!group.membership.members().isEmpty()) {
+      throw Errors.NON_EMPTY_GROUP.exception();
+    }
+    return whileDeleting(
+        group,
+        withOffsets -> {
+          if (withOffsets.isEmpty() && entry(name) == null) {
+            throw Errors.GROUP_ID_NOT_FOUND.exception();
+          }
+          return group.replicated.delete(withOffsets);
+        });
+  }
+
+  /** Blocks joins and commits, and passes the partitions that have an offset to the action. */
+  private CompletableFuture<Void> whileDeleting(
+      Group group, Function<Set<GroupPartition>, CompletableFuture<Void>> action) {
+    group.deleting = true;
+    return readAll(group)
+        .thenApply(Map::keySet)
+        .thenCompose(action)
+        .whenComplete((done, failure) -> group.deleting = false);
+  }
+
+  /** Deletes a group if it has no offsets. That reads all partitions, so groups take turns. */
+  private void expire(Group group) {
+    expiring = true;
+    group.expiryMillis = Long.MAX_VALUE;
+    whileDeleting(
+            group,
+            withOffsets ->
+                withOffsets.isEmpty()
+                    ? group.replicated.delete(withOffsets)
+                    : CompletableFuture.completedFuture(null))
+        .whenComplete(
+            (done, failure) -> {
+              expiring = false;
+              if (failure != null) {
+                FatalErrorHandler.reportIfError(failure);
+                LOG.debug("Postponing the expiry check of group {}", group.name, failure);
+                group.expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+              }
+            });
+  }
+
+  @Override
+  public void metadataChanged() {
+    scheduleTick();
+  }
+
+  private void scheduleTick() {
+    if (tickScheduled.compareAndSet(false, true)) {
+      thread.schedule(TICK_MILLIS, this::tick);
+    }
+  }
+
+  private void tick() {
+    tickScheduled.set(false);
+    checkTerm();
+    if (term == 0) {
+      return;
+    }
+    List.copyOf(groups.keySet()).forEach(this::find);
+    state().groups().keySet().forEach(this::find);
+    groups.values().removeIf(group -> group.isIdle() && !isStored(group.name));
+    for (Group group : groups.values()) {
+      scheduleTick();
+      group.membership.tick();
+      if (!expiring && group.isIdle() && thread.nowMillis() >= group.expiryMillis) {
+        expire(group);
+      }
+    }
+  }
+
+  private void checkTerm() {
+    long current = closed ? 0 : metadata.readyTerm();
+    if (current != term) {
+      term = current;
+      List.copyOf(groups.keySet()).forEach(this::unload);
+    }
+  }
+
+  /** Fails all waiting requests. Thread-safe. */
+  @Override
+  public void close() {
+    closed = true;
+    metadata.removeListener(this);
+    thread.schedule(0, this::checkTerm);
+  }
+}

@@ -1,0 +1,166 @@
+package io.millrace.kafka.group;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
+import io.millrace.broker.config.HostPort;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.KafkaRequest;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.message.FindCoordinatorRequestData;
+import org.apache.kafka.common.message.FindCoordinatorResponseData;
+import org.apache.kafka.common.message.FindCoordinatorResponseData.Coordinator;
+import org.apache.kafka.common.message.HeartbeatRequestData;
+import org.apache.kafka.common.message.HeartbeatResponseData;
+import org.apache.kafka.common.message.JoinGroupRequestData;
+import org.apache.kafka.common.message.JoinGroupResponseData;
+import org.apache.kafka.common.message.LeaveGroupRequestData;
+import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
+import org.apache.kafka.common.message.LeaveGroupResponseData;
+import org.apache.kafka.common.message.SyncGroupRequestData;
+import org.apache.kafka.common.message.SyncGroupResponseData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.FindCoordinatorRequest;
+
+/**
+ * Registers the group APIs of the Kafka listener, and handles discovery and membership.
+ * Thread-safe.
+ */
+public final class KafkaGroups implements AutoCloseable {
+
+  private static final int FIRST_BATCHED_LEAVE_VERSION = 3;
+
+  private final KafkaCoordinator coordinator;
+
+  /** Adds the APIs to the table and starts the coordinator. */
+  public KafkaGroups(BrokerServices services, ApiTable apis) {
+    coordinator = new KafkaCoordinator(services);
+    var offsets = new OffsetApis(coordinator);
+    var admin = new GroupAdminApis(coordinator, services.identity().id());
+    apis.add(ApiKeys.FIND_COORDINATOR, 0, 4, this::findCoordinator);
+    apis.add(ApiKeys.JOIN_GROUP, 0, 9, this::join);
+    apis.add(ApiKeys.SYNC_GROUP, 0, 5, coordinated(this::sync));
+    apis.add(ApiKeys.HEARTBEAT, 0, 4, coordinated(this::heartbeat));
+    apis.add(ApiKeys.LEAVE_GROUP, 0, 5, coordinated(this::leave));
+    apis.add(ApiKeys.OFFSET_COMMIT, 2, 8, coordinated(offsets::commit));
+    apis.add(ApiKeys.OFFSET_FETCH, 1, 7, coordinated(offsets::fetch));
+    apis.add(ApiKeys.OFFSET_DELETE, 0, 0, coordinated(offsets::delete));
+    apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
+    apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, coordinated(admin::describe));
+    apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
+    coordinator.start();
+  }
+
+  private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordinated(
+      Function<KafkaRequest<Q>, CompletableFuture<R>> handler) {
+    return request -> coordinator.submit(() -> handler.apply(request));
+  }
+
+  private CompletableFuture<FindCoordinatorResponseData> findCoordinator(
+      KafkaRequest<FindCoordinatorRequestData> request) {
+    FindCoordinatorRequestData data = request.data();
+    var response = new FindCoordinatorResponseData();
+    if (request.version() >= FindCoordinatorRequest.MIN_BATCHED_VERSION) {
+      data.coordinatorKeys().forEach(key -> response.coordinators().add(locate(request, key)));
+    } else {
+      Coordinator found = locate(request, data.key());
+      response.setErrorCode(found.errorCode()).setErrorMessage(found.errorMessage());
+      response.setNodeId(found.nodeId()).setHost(found.host()).setPort(found.port());
+    }
+    return completedFuture(response);
+  }
+
+  private Coordinator locate(KafkaRequest<FindCoordinatorRequestData> request, String key) {
+    Coordinator result = new Coordinator().setKey(key);
+    try {
+      checkKey(request.data().keyType(), key);
+      BrokerEntry broker = coordinator.state().broker(coordinator.brokerId());
+      if (broker == null) {
+        throw Errors.COORDINATOR_NOT_AVAILABLE.exception("The metadata leader is unknown");
+      }
+      HostPort address = request.addressOf(broker);
+      if (address == null) {
+        throw Errors.COORDINATOR_NOT_AVAILABLE.exception(
+            "Broker " + broker.id() + " has no Kafka listener. Set kafka.listen on all brokers");
+      }
+      return result.setNodeId(broker.id()).setHost(address.host()).setPort(address.port());
+    } catch (ApiException e) {
+      result.setErrorCode(Errors.forException(e).code()).setErrorMessage(e.getMessage());
+      return result.setNodeId(-1).setPort(-1);
+    }
+  }
+
+  private void checkKey(byte keyType, String key) {
+    if (keyType != FindCoordinatorRequest.CoordinatorType.GROUP.id()) {
+      // librdkafka retries every other error until its timeout.
+      throw Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.exception(
+          "Millrace does not support transactions. Remove the setting transactional.id");
+    }
+    coordinator.checkName(key);
+  }
+
+  private CompletableFuture<JoinGroupResponseData> join(
+      KafkaRequest<JoinGroupRequestData> request) {
+    JoinGroupRequestData data = request.data();
+    var member =
+        ClassicMemberImage.newBuilder()
+            .setMember(data.memberId())
+            .setInstance(Objects.requireNonNullElse(data.groupInstanceId(), ""))
+            .setClientId(request.clientId())
+            .setHost(request.connection().remote())
+            .setSessionTimeoutMillis(data.sessionTimeoutMs())
+            .setRebalanceTimeoutMillis(
+                request.version() == 0 ? data.sessionTimeoutMs() : data.rebalanceTimeoutMs());
+    for (var protocol : data.protocols()) {
+      member
+          .addProtocolsBuilder()
+          .setName(protocol.name())
+          .setMetadata(ByteString.copyFrom(protocol.metadata()));
+    }
+    return coordinator.submit(
+        () -> {
+          var group = coordinator.acquire(data.groupId(), Errors.INCONSISTENT_GROUP_PROTOCOL);
+          return group.membership.join(data.protocolType(), member.build(), request.version());
+        });
+  }
+
+  private CompletableFuture<SyncGroupResponseData> sync(
+      KafkaRequest<SyncGroupRequestData> request) {
+    return coordinator.get(request.data().groupId()).membership.sync(request.data());
+  }
+
+  private CompletableFuture<HeartbeatResponseData> heartbeat(
+      KafkaRequest<HeartbeatRequestData> request) {
+    HeartbeatRequestData data = request.data();
+    ClassicGroup group = coordinator.get(data.groupId()).membership;
+    group.heartbeat(data.memberId(), data.groupInstanceId(), data.generationId());
+    return completedFuture(new HeartbeatResponseData());
+  }
+
+  private CompletableFuture<LeaveGroupResponseData> leave(
+      KafkaRequest<LeaveGroupRequestData> request) {
+    LeaveGroupRequestData data = request.data();
+    ClassicGroup group = coordinator.get(data.groupId()).membership;
+    var response = new LeaveGroupResponseData();
+    if (request.version() >= FIRST_BATCHED_LEAVE_VERSION) {
+      return group.leave(data.members()).thenApply(response::setMembers);
+    }
+    return group
+        .leave(List.of(new MemberIdentity().setMemberId(data.memberId())))
+        .thenApply(results -> response.setErrorCode(results.get(0).errorCode()));
+  }
+
+  @Override
+  public void close() {
+    coordinator.close();
+  }
+}

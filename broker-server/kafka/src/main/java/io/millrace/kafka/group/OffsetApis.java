@@ -1,0 +1,193 @@
+package io.millrace.kafka.group;
+
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.partition.GroupOffsetManager;
+import io.millrace.kafka.protocol.KafkaRequest;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.message.OffsetCommitRequestData;
+import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitRequestPartition;
+import org.apache.kafka.common.message.OffsetCommitResponseData;
+import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResponsePartition;
+import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResponseTopic;
+import org.apache.kafka.common.message.OffsetDeleteRequestData;
+import org.apache.kafka.common.message.OffsetDeleteResponseData;
+import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartition;
+import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponseTopic;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
+import org.apache.kafka.common.message.OffsetFetchResponseData;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponsePartition;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopic;
+import org.apache.kafka.common.protocol.Errors;
+
+/** Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. */
+record OffsetApis(KafkaCoordinator coordinator) {
+
+  private static final long NO_OFFSET = -1;
+
+  /** The valid entries of a request, and the setters for their error codes in the response. */
+  private static final class Writes {
+    private final Map<GroupPartition, Optional<OffsetAndMetadata>> offsets = new HashMap<>();
+    private final List<Map.Entry<GroupPartition, Consumer<Short>>> setters = new ArrayList<>();
+
+    void add(GroupPartition partition, Optional<OffsetAndMetadata> offset, Consumer<Short> setter) {
+      offsets.put(partition, offset);
+      setters.add(Map.entry(partition, setter));
+    }
+
+    CompletableFuture<Void> applyTo(ReplicatedGroup group) {
+      return group
+          .write(offsets)
+          .thenAccept(
+              errors ->
+                  setters.forEach(
+                      each -> each.getValue().accept(errors.get(each.getKey()).code())));
+    }
+  }
+
+  CompletableFuture<OffsetCommitResponseData> commit(
+      KafkaRequest<OffsetCommitRequestData> request) {
+    OffsetCommitRequestData data = request.data();
+    var group = coordinator.acquire(data.groupId(), Errors.UNKNOWN_MEMBER_ID);
+    group.membership.checkCommit(
+        data.memberId(), data.groupInstanceId(), data.generationIdOrMemberEpoch());
+    var response = new OffsetCommitResponseData();
+    Writes writes = new Writes();
+    for (var topic : data.topics()) {
+      var results =
+          topic.partitions().stream().map(item -> commit(topic.name(), item, writes)).toList();
+      response
+          .topics()
+          .add(new OffsetCommitResponseTopic().setName(topic.name()).setPartitions(results));
+    }
+    return writes.applyTo(group.replicated).thenApply(done -> response);
+  }
+
+  private OffsetCommitResponsePartition commit(
+      String topic, OffsetCommitRequestPartition item, Writes writes) {
+    var result = new OffsetCommitResponsePartition().setPartitionIndex(item.partitionIndex());
+    GroupPartition partition = resolve(topic, item.partitionIndex());
+    String metadata = Objects.requireNonNullElse(item.committedMetadata(), "");
+    long offset = item.committedOffset();
+    if (partition == null) {
+      result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
+    } else if (metadata.length() > GroupOffsetManager.MAX_METADATA_CHARS) {
+      result.setErrorCode(Errors.OFFSET_METADATA_TOO_LARGE.code());
+    } else if (offset < 0) {
+      // Clients read any negative offset as "none", and some commit one to reset a group.
+      writes.add(partition, Optional.empty(), result::setErrorCode);
+    } else {
+      writes.add(
+          partition, Optional.of(new OffsetAndMetadata(offset, metadata)), result::setErrorCode);
+    }
+    return result;
+  }
+
+  CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
+    var group = coordinator.get(request.data().groupId());
+    if (request.data().topics() == null) {
+      return coordinator
+          .readAll(group)
+          .thenApply(offsets -> fetchResponse(byTopic(offsets.keySet()), offsets));
+    }
+    Map<String, Set<Integer>> requested = new LinkedHashMap<>();
+    Set<GroupPartition> partitions = new HashSet<>();
+    for (var topic : request.data().topics()) {
+      requested
+          .computeIfAbsent(topic.name(), name -> new LinkedHashSet<>())
+          .addAll(topic.partitionIndexes());
+      topic.partitionIndexes().forEach(index -> partitions.add(resolve(topic.name(), index)));
+    }
+    partitions.remove(null);
+    return group
+        .replicated
+        .read(partitions)
+        .thenApply(offsets -> fetchResponse(requested, offsets));
+  }
+
+  private Map<String, Set<Integer>> byTopic(Set<GroupPartition> partitions) {
+    Map<String, Set<Integer>> byTopic = new TreeMap<>();
+    for (GroupPartition partition : partitions) {
+      TopicEntry topic = coordinator.state().topic(partition.topicId());
+      if (topic != null) {
+        byTopic.computeIfAbsent(topic.name(), name -> new TreeSet<>()).add(partition.partition());
+      }
+    }
+    return byTopic;
+  }
+
+  private OffsetFetchResponseData fetchResponse(
+      Map<String, Set<Integer>> partitions, Map<GroupPartition, OffsetAndMetadata> offsets) {
+    var response = new OffsetFetchResponseData();
+    for (var topic : partitions.entrySet()) {
+      var results = new OffsetFetchResponseTopic().setName(topic.getKey());
+      response.topics().add(results);
+      for (int index : topic.getValue()) {
+        var result =
+            new OffsetFetchResponsePartition()
+                .setPartitionIndex(index)
+                .setCommittedOffset(NO_OFFSET);
+        results.partitions().add(result);
+        OffsetAndMetadata offset = offsets.get(resolve(topic.getKey(), index));
+        if (offset != null) {
+          result.setCommittedOffset(offset.offset()).setMetadata(offset.metadata());
+        }
+      }
+    }
+    return response;
+  }
+
+  CompletableFuture<OffsetDeleteResponseData> delete(
+      KafkaRequest<OffsetDeleteRequestData> request) {
+    var group = coordinator.acquire(request.data().groupId(), Errors.NON_EMPTY_GROUP);
+    if (coordinator.entry(request.data().groupId()) == null) {
+      throw Errors.GROUP_ID_NOT_FOUND.exception();
+    }
+    Set<String> subscribed = new HashSet<>();
+    for (ClassicMember member : group.membership.members()) {
+      subscribed.addAll(
+          group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception));
+    }
+    var response = new OffsetDeleteResponseData();
+    Writes writes = new Writes();
+    for (var topic : request.data().topics()) {
+      var results = new OffsetDeleteResponseTopic().setName(topic.name());
+      response.topics().add(results);
+      for (var item : topic.partitions()) {
+        var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
+        results.partitions().add(result);
+        GroupPartition partition = resolve(topic.name(), item.partitionIndex());
+        if (partition == null) {
+          result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
+        } else if (subscribed.contains(topic.name())) {
+          result.setErrorCode(Errors.GROUP_SUBSCRIBED_TO_TOPIC.code());
+        } else {
+          writes.add(partition, Optional.empty(), result::setErrorCode);
+        }
+      }
+    }
+    return writes.applyTo(group.replicated).thenApply(done -> response);
+  }
+
+  /** Returns the partition, or null if it does not exist. */
+  private GroupPartition resolve(String name, int index) {
+    TopicEntry topic = coordinator.state().topic(name);
+    return topic == null || topic.partition(index) == null
+        ? null
+        : new GroupPartition(topic.id(), index);
+  }
+}

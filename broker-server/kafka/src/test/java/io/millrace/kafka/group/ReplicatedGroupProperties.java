@@ -1,0 +1,185 @@
+package io.millrace.kafka.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
+import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.state.ConsumerGroupTable;
+import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.OffsetFetchResult;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.protocol.Errors;
+
+/**
+ * Runs commits against the real partition and metadata rules, over a network that reorders them.
+ */
+class ReplicatedGroupProperties {
+
+  private static final GroupPartition PARTITION = new GroupPartition(new UUID(1, 1), 0);
+
+  private static final class Cluster implements GroupStorage {
+    final List<Runnable> messages = new ArrayList<>();
+    final ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
+    final Random random;
+    ConsumerGroupEntry entry;
+    long index;
+
+    Cluster(Random random) {
+      this.random = random;
+    }
+
+    /** The request is always delivered, but possibly long after its timeout. */
+    private <T> CompletableFuture<T> send(Supplier<T> request, T timeout) {
+      CompletableFuture<T> response = new CompletableFuture<>();
+      messages.add(
+          () -> {
+            T result = request.get();
+            messages.add(() -> response.complete(result));
+          });
+      if (random.nextInt(3) == 0) {
+        messages.add(() -> response.complete(timeout));
+      }
+      return response;
+    }
+
+    /** Prefers recent messages, so that some old ones are overtaken many times. */
+    void deliver() {
+      if (!messages.isEmpty()) {
+        messages
+            .remove(random.nextInt(4) > 0 ? messages.size() - 1 : random.nextInt(messages.size()))
+            .run();
+      }
+    }
+
+    void drain() {
+      while (!messages.isEmpty()) {
+        deliver();
+      }
+    }
+
+    @Override
+    public CompletableFuture<Long> append(MetadataCommand command) {
+      return send(() -> apply(command.getUpdateGroup()), 0L);
+    }
+
+    private long apply(UpdateGroup update) {
+      ConsumerGroupEntry next = ConsumerGroupEntry.apply(entry, ++index, update);
+      if (next == null) {
+        return 0;
+      }
+      entry = ConsumerGroupEntry.of(next.toImage());
+      return index;
+    }
+
+    @Override
+    public Map<GroupPartition, CompletableFuture<WriteResult>> write(
+        Map<GroupPartition, Optional<OffsetAndMetadata>> offsets, long fenceEpoch) {
+      long offset = offsets.get(PARTITION).orElseThrow().offset();
+      return Map.of(
+          PARTITION,
+          send(() -> commit(offset, fenceEpoch), new WriteResult(ErrorCode.OUTCOME_UNKNOWN, 0)));
+    }
+
+    WriteResult commit(long offset, long fenceEpoch) {
+      var commit =
+          CommitCommand.newBuilder().setOffset(offset).setFenceEpoch(fenceEpoch).setRewind(true);
+      var outcome =
+          table.apply(
+              GroupCommand.newBuilder().setGroup("g").setCommit(commit).build(), 0, Long.MAX_VALUE);
+      return new WriteResult(outcome.error(), outcome.after().fenceEpoch());
+    }
+
+    @Override
+    public Map<GroupPartition, CompletableFuture<OffsetFetchResult>> read(
+        Collection<GroupPartition> partitions) {
+      var timeout =
+          OffsetFetchResult.newBuilder()
+              .setError(ErrorInfo.newBuilder().setCode(ErrorCode.NOT_READY.number()));
+      return Map.of(
+          PARTITION,
+          send(
+              () -> OffsetFetchResult.newBuilder().setCommitted(true).setOffset(offset()).build(),
+              timeout.build()));
+    }
+
+    long offset() {
+      return table.get("g").processed().offset();
+    }
+  }
+
+  /** Commit number n writes offset n, so a reordering shows as an offset that is too low. */
+  @Property(tries = 300)
+  void acknowledgedCommitIsNeverOverwrittenByAnEarlierOne(@ForAll long seed) {
+    Random random = new Random(seed);
+    Cluster cluster = new Cluster(random);
+    cluster.commit(0, random.nextBoolean() ? 0 : 1_000_000);
+    ReplicatedGroup group = new ReplicatedGroup("g", null, cluster);
+    TreeSet<Long> acknowledged = new TreeSet<>(Set.of(0L));
+    List<CompletableFuture<?>> requests = new ArrayList<>();
+    for (long step = 1; step < 500; step++) {
+      if (group.isStale(cluster.entry) || random.nextInt(50) == 0) {
+        group.close();
+        group = new ReplicatedGroup("g", cluster.entry, cluster);
+      }
+      switch (random.nextInt(12)) {
+        case 0 -> requests.add(group.store(ClassicGroupImage.getDefaultInstance()));
+        case 1, 2, 3, 4 -> requests.add(commit(group, step, acknowledged));
+        default -> cluster.deliver();
+      }
+      assertThat(cluster.offset()).isGreaterThanOrEqualTo(acknowledged.last());
+    }
+    cluster.drain();
+    assertThat(cluster.offset()).isGreaterThanOrEqualTo(acknowledged.last()).isPositive();
+    assertThat(requests).allMatch(CompletableFuture::isDone);
+  }
+
+  @Property(tries = 100)
+  void readSeesEveryEarlierCommitOrFails(@ForAll long seed) {
+    Cluster cluster = new Cluster(new Random(seed));
+    cluster.commit(0, 0);
+    ReplicatedGroup group = new ReplicatedGroup("g", null, cluster);
+    TreeSet<Long> acknowledged = new TreeSet<>(Set.of(0L));
+    for (long offset = 1; offset <= 4; offset++) {
+      commit(group, offset, acknowledged);
+      cluster.deliver();
+    }
+    var read = group.read(List.of(PARTITION));
+    cluster.drain();
+
+    assertThat(read).isDone();
+    if (!read.isCompletedExceptionally()) {
+      assertThat(read.join().get(PARTITION).offset()).isGreaterThanOrEqualTo(acknowledged.last());
+    }
+  }
+
+  private static CompletableFuture<Void> commit(
+      ReplicatedGroup group, long offset, Set<Long> acknowledged) {
+    return group
+        .write(Map.of(PARTITION, Optional.of(new OffsetAndMetadata(offset))))
+        .thenAccept(
+            errors -> {
+              if (errors.get(PARTITION) == Errors.NONE) {
+                acknowledged.add(offset);
+              }
+            });
+  }
+}
