@@ -211,7 +211,7 @@ class SequencerTest {
     fixture.raft.mode = FakeRaft.Mode.ACCEPT;
     CompletableFuture<AppendResult> retry = send(id);
     assertThat(retry).isNotDone();
-    assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
+    assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.commitForeign(Batches.of(id, 10));
     assertThat(retry.join().duplicate()).isTrue();
     assertThat(send(batch(PRODUCER, 1, 1))).isNotDone();
@@ -452,7 +452,7 @@ class SequencerTest {
     CompletableFuture<AppendResult> second = send(batch(PRODUCER, 1, 1));
     fixture.raft.beginTransfer();
     fixture.raft.transferFailed();
-    assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
+    assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.NOT_READY);
     assertThat(second).isNotDone();
     fixture.raft.tellRejected();
     assertThat(code(second)).isEqualTo(ErrorCode.NOT_READY);

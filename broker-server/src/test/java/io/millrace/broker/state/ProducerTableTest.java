@@ -259,8 +259,8 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
       table.failed(batch(10), handle(batch(10)), true);
-      assertRejected(send(batch(10)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
-      assertRejected(send(batch(30)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(10)), ErrorCode.NOT_READY);
+      assertRejected(send(batch(30)), ErrorCode.NOT_READY);
       table.failed(batch(20), handle(batch(20)), true);
       assertAccepted(send(batch(10)));
       assertAccepted(send(batch(20)));
@@ -272,7 +272,7 @@ class ProducerTableTest {
       assertAccepted(send(batch(10)));
       table.failed(batch(10), handle(batch(10)), false);
       assertThat(send(batch(10))).isEqualTo(new Decision.DuplicatePending<>(handle(batch(10))));
-      assertRejected(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(20)), ErrorCode.NOT_READY);
       assertThat(table.applied(batch(10), 10, 1, 0)).isEqualTo(handle(batch(10)));
       assertThat(send(batch(10))).isEqualTo(new Decision.Duplicate<String>(10, 1));
       assertAccepted(send(batch(20)));
@@ -294,7 +294,7 @@ class ProducerTableTest {
       store(0);
       assertAccepted(send(batch(10)));
       table.resumed();
-      assertRejected(send(batch(20)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
+      assertRejected(send(batch(20)), ErrorCode.NOT_READY);
       apply(batch(10), 0);
       assertAccepted(send(batch(20)));
     }
