@@ -27,6 +27,7 @@ import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkMetrics;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.queue.QueueApis;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
@@ -125,6 +126,7 @@ final class ApiLayer {
         (request, responder) ->
             responder.respond(
                 partitions.barriers.read(request.header(BarrierProgressRequest.parser()))));
+    new QueueApis(partitions.queues, cluster.registrar::isCaughtUp, context.events).register(routes);
     new PeerApis(
             id,
             raft.transport,

@@ -347,6 +347,7 @@ public final class Broker implements AutoCloseable {
     raft.replicas.close(); // Writes checkpoints and fsyncs the logs.
     partitions.transfers.close();
     partitions.fetches.close();
+    partitions.queues.close();
     raft.network.close();
     api.server.close();
     raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);

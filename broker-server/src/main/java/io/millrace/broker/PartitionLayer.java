@@ -9,13 +9,17 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.partition.FetchCoordinator;
+import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.queue.QueueService;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.LocalRaftGroups;
@@ -32,6 +36,7 @@ final class PartitionLayer {
   final LeaderTransfers transfers;
   final LocalRaftGroups raftGroups;
   final Reconciler reconciler;
+  final QueueService queues;
   final BarrierProgress barriers;
 
   private final ControlLoop reconcilerLoop;
@@ -55,7 +60,8 @@ final class PartitionLayer {
             PartitionEnvironment.defaultGroupBudget(),
             new PartitionMetrics(context.meters),
             context.events,
-            executors.fatalErrorHandler());
+            executors.fatalErrorHandler(),
+            this::extend);
     var directories =
         new ReplicaDirectories(
             context.disk, context.directory.topics(), self.clusterId(), self.incarnation());
@@ -69,6 +75,15 @@ final class PartitionLayer {
             environment,
             cluster.leaders,
             metadata);
+    queues =
+        new QueueService(
+            executors,
+            DataLayout.queueIndex(context.directory.path()),
+            metadata,
+            cluster.leaders,
+            local,
+            raft.network);
+    raft.metadataGroup.addListener(queues::metadataChanged);
 
     fetches =
         new FetchCoordinator(
@@ -109,6 +124,10 @@ final class PartitionLayer {
     growthLoop =
         new ControlLoop(executors, "growth", new GrowthDriver(metadata, local, barriers)::pass);
     raft.metadataGroup.addListener(growthLoop::wake);
+  }
+
+  private PartitionExtension extend(Partition partition) {
+    return queues.extend(partition);
   }
 
   void start() {

@@ -21,6 +21,9 @@ public final class QueueHeaders {
   /** Identifies duplicates within a queue's deduplication window. */
   public static final String MESSAGE_ID = "message-id";
 
+  /** The only group that receives this redriven dead letter. It bypasses deduplication. */
+  public static final String REDRIVE_GROUP = "redrive-group";
+
   /** The maximum delay of a delivery or a retry. A delayed record holds back retention. */
   public static final Duration MAX_DELAY = Duration.ofDays(30);
 

@@ -337,7 +337,13 @@ public record GroupApis(
     checkFeatureLevel();
   }
 
-  private static void checkName(String group) {
+  private void checkName(String group) {
+    if (metadata.state().queues().containsKey(group)) {
+      throw new RequestRejectedException(
+          ErrorCode.WRONG_GROUP_TYPE,
+          "%s is a queue, not a consumer group; use another name",
+          group);
+    }
     String error = GroupNames.validate(group);
     if (error != null) {
       throw new RequestRejectedException(ErrorCode.INVALID_GROUP_NAME, error);

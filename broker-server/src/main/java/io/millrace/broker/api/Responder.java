@@ -27,7 +27,12 @@ public interface Responder {
   void respond(Message header);
 
   /** Responds with a payload and takes ownership of its buffer. */
-  void respond(Message header, ByteBuf payload);
+  default void respond(Message header, ByteBuf payload) {
+    respond(header, payload, () -> {});
+  }
+
+  /** Responds with a payload, and runs {@code release} after the write has completed or failed. */
+  void respond(Message header, ByteBuf payload, Runnable release);
 
   /**
    * Responds with log slices as the payload.

@@ -19,6 +19,7 @@ import java.util.regex.Pattern;
  * raft/meta-replica, .copy   this broker's membership in the metadata group
  * raft/meta/                 metadata log and checkpoints
  * topics/UUID-PARTITION/     replica.id, log and checkpoints of one replica
+ * queue-index/, librocksdb*  scratch data of queue groups, and the library that manages it
  * </pre>
  */
 public final class DataLayout {
@@ -46,6 +47,10 @@ public final class DataLayout {
 
   public static Path topics(Path dataDir) {
     return dataDir.resolve("topics");
+  }
+
+  public static Path queueIndex(Path dataDir) {
+    return dataDir.resolve("queue-index");
   }
 
   public static String replicaName(UUID topicId, int partition) {

@@ -253,6 +253,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     lookUp(view -> LogReader.readAtOffset(view, offset));
   }
 
+  /** Returns the verified batch that contains an offset, or null if the offset is out of range. */
+  public ByteBuffer readAtOffset(long offset) throws IOException {
+    return lookUp(view -> LogReader.readAtOffset(view, offset));
+  }
+
+  /** Returns the log time at which a record was appended, or -1 if it is unknown. */
+  public long logTimeAt(long offset) throws IOException {
+    Long time = lookUp(view -> LogReader.logTimeAt(view, offset));
+    return time == null ? -1 : time;
+  }
+
   /** Returns the first record in {@code [fromOffset, endOffset)} at or after a time, or null. */
   public OffsetAndTimestamp offsetForTimestamp(
       long timestampMillis, long fromOffset, long endOffset) throws IOException {

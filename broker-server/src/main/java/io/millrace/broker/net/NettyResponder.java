@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import com.google.protobuf.Message;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
@@ -37,16 +38,17 @@ final class NettyResponder implements Responder {
   }
 
   @Override
-  public void respond(Message header, ByteBuf payload) {
-    claim(payload, null);
+  public void respond(Message header, ByteBuf payload, Runnable release) {
+    claim(payload, release);
     ByteBuf frame;
     try {
       frame = Frames.encode(allocator(), kind, true, correlation, header, payload);
     } catch (RuntimeException e) {
+      release.run();
       sendServerError(e);
       return;
     }
-    send(frame);
+    connection.send(OutboundResponse.of(frame, List.of(), release));
   }
 
   @Override
@@ -71,6 +73,8 @@ final class NettyResponder implements Responder {
     if (responded.get()) {
       connection.metrics().errors.record(kind + " request", failure);
     } else if (failure instanceof RequestRejectedException e) {
+      reject(e.code(), e.getMessage());
+    } else if (failure instanceof CommandRejectedException e) {
       reject(e.code(), e.getMessage());
     } else if (failure instanceof MillraceException e) {
       // The client prefixes the code again.

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
@@ -17,6 +18,8 @@ import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -64,6 +67,7 @@ public final class Partition implements ReplicaStateMachine {
   private final PartitionState<Proposal.OfRecords> state;
   private final Sequencer sequencer;
   private final GroupOffsetManager groups;
+  private final PartitionExtension extension;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
   private final Set<BarrierHold> holdsToCheck = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean retentionInFlight = new AtomicBoolean();
@@ -99,6 +103,7 @@ public final class Partition implements ReplicaStateMachine {
         new Sequencer(
             id, settings, environment, raft, state.producers(), log.prefix()::recordBytes);
     this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
+    this.extension = environment.extensions().apply(this);
     log.onAppend(this::logAppended);
   }
 
@@ -111,6 +116,23 @@ public final class Partition implements ReplicaStateMachine {
    */
   public void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     sequencer.append(batch, options, done);
+  }
+
+  /**
+   * Like {@link #append}, for a batch that a broker built. The record size limit does not apply.
+   */
+  public void appendTrusted(ByteBuffer batch, Consumer<AppendResult> done) {
+    sequencer.appendValid(batch, new AppendOptions(0, false, null), done);
+  }
+
+  /**
+   * Replicates an entry for {@link PartitionExtension#apply}, if this replica leads in the given
+   * term.
+   *
+   * @param done receives null after the entry is applied, or else the error
+   */
+  public void appendExtensionEntry(MessageLite entry, long term, Consumer<PartitionError> done) {
+    sequencer.appendInTerm(ControlBatch.encode(ControlType.QUEUE, entry), term, done);
   }
 
   /**
@@ -158,7 +180,9 @@ public final class Partition implements ReplicaStateMachine {
     long newestTime = logTime;
     long from = logStartOffset();
     long now = environment.clock().millisForAge(policy.millis());
-    long to = policy.logStartOffset(segments, from, end, newestTime, now);
+    long to =
+        policy.logStartOffset(
+            segments, from, Math.min(end, extension.retainFrom()), newestTime, now);
     if (to > from && retentionInFlight.compareAndSet(false, true)) {
       sequencer.moveLogStart(
           to,
@@ -286,7 +310,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Describes a failed read, and starts a repair if corruption caused it. */
-  PartitionError readFailed(long offset, Exception cause) {
+  public PartitionError readFailed(long offset, Exception cause) {
     if (cause instanceof CorruptLogException corruption) {
       raft.reportCorruption(corruption);
     }
@@ -294,7 +318,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Returns null if this replica considers itself the leader, or else the error for clients. */
-  PartitionError checkLeader() {
+  public PartitionError checkLeader() {
     if (stopReason != null) {
       return stopReason;
     }
@@ -363,6 +387,8 @@ public final class Partition implements ReplicaStateMachine {
         // Fail waiting fetches whose claim is now fenced.
         waiters.forEach(FetchWaiter::stateChanged);
       }
+    } else if (entry instanceof ControlEntry.Extension opaque) {
+      extension.apply(opaque.value());
     } else if (entry instanceof ControlEntry.LogStart moved) {
       state.advanceLogStart(moved.logStartOffset());
       environment.metrics().recordsRemoved.increment(state.logStartOffset() - logStartOffset);
@@ -388,6 +414,7 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != notifiedHighWatermark) {
       notifiedHighWatermark = highWatermark;
       waiters.forEach(FetchWaiter::dataArrived);
+      extension.recordsArrived();
     }
   }
 
@@ -411,6 +438,7 @@ public final class Partition implements ReplicaStateMachine {
   /** Followers can commit records before the leader writes them. Fetches wait for that write. */
   private void logAppended(long baseOffset) {
     if (baseOffset < highWatermark) {
+      extension.recordsArrived();
       waiters.forEach(FetchWaiter::stateChanged);
     }
   }
@@ -424,6 +452,7 @@ public final class Partition implements ReplicaStateMachine {
   public void leaderStarted(long term) {
     sequencer.leaderStarted(term);
     leaderTerm = term;
+    extension.leadershipChanged();
     waiters.forEach(FetchWaiter::stateChanged);
   }
 
@@ -431,6 +460,7 @@ public final class Partition implements ReplicaStateMachine {
   public void leaderStopped(boolean sameTermMayResume) {
     leaderTerm = 0;
     sequencer.leaderStopped(sameTermMayResume);
+    extension.leadershipChanged();
     waiters.forEach(FetchWaiter::stateChanged);
   }
 
@@ -441,7 +471,7 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public ByteString checkpoint() {
-    return state.toImage();
+    return state.toImage(extension.checkpoint());
   }
 
   @Override
@@ -449,7 +479,7 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
-    state.restore(image);
+    extension.restore(state.restore(image));
     sequencer.barrierApplied(barriers().newest());
     appliedTerm = term;
     highWatermark = state.nextOffset();
@@ -500,6 +530,7 @@ public final class Partition implements ReplicaStateMachine {
     }
     sequencer.stop(reason);
     groups.stop();
+    extension.stop();
     waiters.forEach(FetchWaiter::stateChanged);
   }
 
@@ -518,11 +549,15 @@ public final class Partition implements ReplicaStateMachine {
     return holdsToCheck;
   }
 
+  public PartitionExtension extension() {
+    return extension;
+  }
+
   public GroupOffsetManager groups() {
     return groups;
   }
 
-  PartitionLog log() {
+  public PartitionLog log() {
     return log;
   }
 
@@ -557,7 +592,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Returns the time of the last applied TIME entry, or 0 if there is none. */
-  long logTime() {
+  public long logTime() {
     return logTime;
   }
 

@@ -6,6 +6,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.ClusterClock;
+import java.util.function.Function;
 
 /**
  * The services and budgets that all partitions of a broker share.
@@ -23,7 +24,8 @@ public record PartitionEnvironment(
     ByteBudget groupBudget,
     PartitionMetrics metrics,
     EventLog events,
-    FatalErrorHandler fatalErrorHandler) {
+    FatalErrorHandler fatalErrorHandler,
+    Function<Partition, PartitionExtension> extensions) {
 
   /** Returns a group budget of an eighth of the heap, but at most 256 MiB. */
   public static ByteBudget defaultGroupBudget() {

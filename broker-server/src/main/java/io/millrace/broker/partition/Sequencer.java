@@ -100,8 +100,12 @@ final class Sequencer {
     if (error != null) {
       Callbacks.run(done, rejected(error));
     } else {
-      proposeInOrder(proposals -> admit(batch, options, done, proposals), done);
+      appendValid(batch, options, done);
     }
+  }
+
+  void appendValid(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
+    proposeInOrder(proposals -> admit(batch, options, done, proposals), done);
   }
 
   private PartitionError validate(ByteBuffer batch) {
@@ -148,6 +152,20 @@ final class Sequencer {
     }
     BarrierEntry barrier = BarrierEntry.newBuilder().setPartitionCount(partitionCount).build();
     command(ControlBatch.encode(ControlType.BARRIER, barrier), false, null, done);
+  }
+
+  /** Appends a control entry whose content is valid only in the term in which it was decided. */
+  void appendInTerm(ByteBuffer entry, long term, Consumer<PartitionError> done) {
+    proposeInOrder(
+        proposals -> {
+          PartitionError error =
+              state == State.OPEN && term == leaderTerm ? inFlight.admit(0) : checkState(term);
+          if (error == null) {
+            proposals.add(new Proposal.OfCommand(this, entry, term, null, done));
+          }
+          return error;
+        },
+        done);
   }
 
   private void command(

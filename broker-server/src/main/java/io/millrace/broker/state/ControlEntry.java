@@ -1,5 +1,6 @@
 package io.millrace.broker.state;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.state.message.BarrierEntry;
 import io.millrace.broker.state.message.GroupCommand;
@@ -32,6 +33,9 @@ public sealed interface ControlEntry {
   /** Consumer-group commands, to be applied in order. */
   record Groups(List<GroupCommand> commands) implements ControlEntry {}
 
+  /** An entry that the partition passes to its extension. */
+  record Extension(ByteString value) implements ControlEntry {}
+
   /** A Raft entry that does not affect the partition's state. */
   record Neutral(ControlType type) implements ControlEntry {}
 
@@ -55,6 +59,7 @@ public sealed interface ControlEntry {
                 ProducerExpireEntry.parseFrom(record.value()).getIdleSinceBeforeMillis());
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
+        case QUEUE -> new Extension(record.value());
         case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.
         case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, CLEAN_POINT -> throw unknown(record);

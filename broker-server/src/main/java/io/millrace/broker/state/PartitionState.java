@@ -96,7 +96,7 @@ public final class PartitionState<H> {
   }
 
   /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
-  public ByteString toImage() {
+  public ByteString toImage(ByteString extension) {
     return PartitionImage.newBuilder()
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
@@ -105,12 +105,14 @@ public final class PartitionState<H> {
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
         .setProducersExpiredBeforeMillis(producers.expiredBefore())
+        .setExtension(extension)
         .addAllGroups(groups.toImage())
         .build()
         .toByteString();
   }
 
-  public void restore(ByteString bytes) {
+  /** Restores a checkpoint, and returns the state of the extension that was stored with it. */
+  public ByteString restore(ByteString bytes) {
     PartitionImage image;
     try {
       image = PartitionImage.parseFrom(bytes);
@@ -132,5 +134,6 @@ public final class PartitionState<H> {
     logTime = image.getLogTimeMillis();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
+    return image.getExtension();
   }
 }

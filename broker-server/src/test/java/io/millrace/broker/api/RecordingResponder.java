@@ -37,7 +37,8 @@ final class RecordingResponder implements Responder {
   }
 
   @Override
-  public synchronized void respond(Message response, ByteBuf bytes) {
+  public synchronized void respond(Message response, ByteBuf bytes, Runnable release) {
+    release.run();
     once();
     header = response;
     payload = bytes;

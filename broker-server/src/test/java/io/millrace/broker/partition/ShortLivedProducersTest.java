@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -79,7 +80,7 @@ class ShortLivedProducersTest {
   void retryAfterExpiryHasUnknownOutcome(int monotonicHours, int wallClockHours, boolean resume) {
     append(LIVE_PRODUCER, 0, false, null);
     runShortLivedProducers(8 * HOUR);
-    fixture.state.restore(fixture.state.toImage());
+    fixture.state.restore(fixture.state.toImage(ByteString.EMPTY));
     int stored = fixture.stored().size();
 
     var retry =

@@ -54,6 +54,7 @@ public final class TestEnvironments {
         new ByteBudget(64 << 20),
         metrics,
         new EventLog(),
-        new FatalErrorHandler(onFatal));
+        new FatalErrorHandler(onFatal),
+        partition -> new NoExtension());
   }
 }

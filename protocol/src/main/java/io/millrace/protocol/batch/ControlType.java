@@ -1,9 +1,9 @@
 package io.millrace.protocol.batch;
 
 /**
- * The types of control batches. Codes are stored on disk and never reused; 1020 to 1039 are
- * reserved for leases and 1040 to 1059 for transactions. A replica stops at an unknown type,
- * because skipping it would let replicas diverge.
+ * The types of control batches. Codes are stored on disk and never reused; 1040 to 1059 are
+ * reserved for transactions. A replica stops at an unknown type, because skipping it would let
+ * replicas diverge.
  */
 public enum ControlType {
   /** Configuration of the Raft group. */
@@ -24,7 +24,9 @@ public enum ControlType {
   METADATA(1010),
   NO_OP(1011),
   /** Separates the records that were routed with different partition counts. */
-  BARRIER(1012);
+  BARRIER(1012),
+  /** Changes to the state of a queue group. */
+  QUEUE(1013);
 
   private static final int FIRST_CODE = 1000;
   private static final ControlType[] BY_CODE = values();

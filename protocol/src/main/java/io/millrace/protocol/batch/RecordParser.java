@@ -118,7 +118,11 @@ public final class RecordParser {
   }
 
   List<Header> readHeaders() throws InvalidBatchException {
-    int count = readHeaderCount();
+    return readHeaders(Integer.MAX_VALUE);
+  }
+
+  List<Header> readHeaders(int maxCount) throws InvalidBatchException {
+    int count = Math.min(maxCount, readHeaderCount());
     if (count == 0) {
       return List.of();
     }

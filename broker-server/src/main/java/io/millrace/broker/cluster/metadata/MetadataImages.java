@@ -31,6 +31,7 @@ final class MetadataImages {
     state.topics().forEach(topic -> image.addTopics(toImage(topic)));
     state.deleted().forEach(topic -> image.addDeleted(toImage(topic)));
     state.groups().values().forEach(group -> image.addGroups(group.toImage()));
+    image.addAllQueues(state.queues().values());
     if (state.metadataGroup() != null) {
       image.setMetadataGroup(toImage(state.metadataGroup()));
     }
@@ -57,6 +58,7 @@ final class MetadataImages {
     image.getTopicsList().forEach(t -> draft.putTopic(of(t)));
     image.getDeletedList().forEach(d -> draft.deleted.put(Uuids.of(d.getId()), of(d)));
     image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
+    image.getQueuesList().forEach(queue -> draft.queues.put(queue.getName(), queue));
     if (image.hasMetadataGroup()) {
       draft.metadataGroup = of(image.getMetadataGroup());
     }

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueueInfo;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -36,8 +37,11 @@ public final class MetadataState {
   /** Enables replacing a replica that lost both its directory and its hard state. */
   public static final int LOST_REPLICAS_FEATURE_LEVEL = 3;
 
+  /** Enables queue groups, compaction and adding partitions. */
+  public static final int QUEUES_FEATURE_LEVEL = 4;
+
   /** The highest level that this version supports. */
-  public static final int MAX_FEATURE_LEVEL = LOST_REPLICAS_FEATURE_LEVEL;
+  public static final int MAX_FEATURE_LEVEL = QUEUES_FEATURE_LEVEL;
 
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;
@@ -53,6 +57,7 @@ public final class MetadataState {
   private final Map<UUID, String> namesById;
   private final NavigableMap<UUID, DeletedTopic> deleted;
   private final NavigableMap<String, ConsumerGroupEntry> groups;
+  private final NavigableMap<String, QueueInfo> queues;
   private final PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
@@ -70,6 +75,7 @@ public final class MetadataState {
     Map<UUID, String> namesById = new HashMap<>();
     NavigableMap<UUID, DeletedTopic> deleted = new TreeMap<>();
     NavigableMap<String, ConsumerGroupEntry> groups = new TreeMap<>();
+    NavigableMap<String, QueueInfo> queues = new TreeMap<>();
     PartitionEntry metadataGroup;
     List<AcceptedLoss> losses = new ArrayList<>();
 
@@ -81,6 +87,7 @@ public final class MetadataState {
     void removeTopic(TopicEntry topic) {
       topics.remove(topic.name());
       namesById.remove(topic.id());
+      queues.values().removeIf(queue -> queue.getTopic().equals(topic.name()));
     }
 
     void putGroup(RaftGroupId key, PartitionEntry group) {
@@ -116,6 +123,7 @@ public final class MetadataState {
     namesById = Collections.unmodifiableMap(draft.namesById);
     deleted = Collections.unmodifiableNavigableMap(draft.deleted);
     groups = Collections.unmodifiableNavigableMap(draft.groups);
+    queues = Collections.unmodifiableNavigableMap(draft.queues);
     metadataGroup = draft.metadataGroup;
     losses = List.copyOf(draft.losses);
   }
@@ -153,6 +161,7 @@ public final class MetadataState {
     draft.namesById = new HashMap<>(namesById);
     draft.deleted = new TreeMap<>(deleted);
     draft.groups = new TreeMap<>(groups);
+    draft.queues = new TreeMap<>(queues);
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
     return draft;
@@ -220,6 +229,16 @@ public final class MetadataState {
   /** Returns the consumer groups by name. Their offsets are stored in the partitions. */
   public NavigableMap<String, ConsumerGroupEntry> groups() {
     return groups;
+  }
+
+  /** Returns the queue groups by name. Their state is stored in the partitions. */
+  public NavigableMap<String, QueueInfo> queues() {
+    return queues;
+  }
+
+  public List<QueueInfo> queuesOf(UUID topicId) {
+    String topic = namesById.get(topicId);
+    return queues.values().stream().filter(queue -> queue.getTopic().equals(topic)).toList();
   }
 
   /**
@@ -315,6 +334,7 @@ public final class MetadataState {
         && topics.equals(that.topics)
         && deleted.equals(that.deleted)
         && groups.equals(that.groups)
+        && queues.equals(that.queues)
         && Objects.equals(metadataGroup, that.metadataGroup)
         && losses.equals(that.losses);
   }

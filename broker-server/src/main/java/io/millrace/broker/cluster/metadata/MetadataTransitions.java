@@ -15,6 +15,7 @@ import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,6 +44,9 @@ final class MetadataTransitions {
       case SET_FEATURE_LEVEL -> setFeatureLevel(draft, command.getSetFeatureLevel().getLevel());
       case UPDATE_GROUP -> updateConsumerGroup(draft, command.getUpdateGroup());
       case REMOVE_GROUP -> removeConsumerGroup(draft, command.getRemoveGroup());
+      case CREATE_QUEUE -> result.setQueue(createQueue(state, draft, command.getCreateQueue()));
+      case DELETE_QUEUE ->
+          draft.queues.values().removeIf(queue -> queue.getId() == command.getDeleteQueue());
       case REGISTER_BROKER ->
           result.setMetadataIdx(
               BrokerTransitions.register(state, draft, command.getRegisterBroker()));
@@ -146,6 +150,9 @@ final class MetadataTransitions {
           topic.name());
     }
     draft.putTopic(topic.with(settings));
+    for (QueueInfo queue : state.queuesOf(topic.id())) {
+      QueueRules.checkNotCompacted(draft.topics.get(topic.name()), queue.getName());
+    }
     return command.getId();
   }
 
@@ -225,6 +232,19 @@ final class MetadataTransitions {
       BrokerTransitions.requireFeatureLevel(broker, level, ErrorCode.REJECTED);
     }
     draft.featureLevel = level;
+  }
+
+  private static QueueInfo createQueue(MetadataState state, Draft draft, QueueInfo command) {
+    QueueRules.checkConflicts(state, command.getName(), command.getTopic());
+    TopicEntry topic = state.topic(command.getTopic());
+    QueueInfo queue =
+        command.toBuilder()
+            .setId(draft.index)
+            .setTopicId(Uuids.toBytes(topic.id()))
+            .setInitialPartitions(topic.settings().getPartitions())
+            .build();
+    draft.queues.put(queue.getName(), queue);
+    return queue;
   }
 
   private static void updateConsumerGroup(Draft draft, UpdateGroup command) {

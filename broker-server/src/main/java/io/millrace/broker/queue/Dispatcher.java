@@ -1,0 +1,465 @@
+package io.millrace.broker.queue;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.partition.BarrierHold;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.queue.message.Disposition;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueDescribeResponse;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueRecordInfo;
+import io.millrace.protocol.message.QueueRecordState;
+import io.millrace.protocol.message.QueueResolveResponse;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.Unpooled;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs a {@link QueueEngine} on a partition's leader. Every event causes a {@link #step}, which
+ * does a bounded amount of work, so a long scan does not hold up deliveries or other queues.
+ *
+ * <p>A dispatcher closes when leadership ends, or when a proposal, the log or the index fails.
+ * Confined to its {@link QueueThread}, except for {@link #wake} and {@link #lastStats}.
+ */
+final class Dispatcher {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Dispatcher.class);
+
+  private static final int MAX_POLLS = 10_000;
+  private static final int MAX_RESPONSE_RECORDS = 10_000;
+  private static final int MAX_RESPONSE_BYTES = 4 << 20;
+  private static final int SCAN_BYTES = 512 << 10;
+  private static final int MAX_KEY_BYTES = 256;
+  private static final int MAX_DESCRIBED_RECORDS = 100;
+  private static final long TICK_MILLIS = 1000;
+
+  /** The heap for deliveries, which fits about 100,000, and again for the index. */
+  private static final long MEMORY_BYTES = 18 << 20;
+
+  /** The allowance while the broker's budget is exhausted. It keeps healthy queues running. */
+  private static final long SCARCE_MEMORY_BYTES = 256 << 10;
+
+  /** Schedules a step. */
+  final Runnable wake;
+
+  final long term;
+
+  private final QueueInfo queue;
+  private final QueueService service;
+  private final PartitionQueues owner;
+  private final Partition partition;
+  private final QueueThread thread;
+  private final QueueLog log;
+  private final ChangeBatcher batcher;
+  private final BarrierHold barrier;
+  private final Set<Poll> polls = new LinkedHashSet<>();
+
+  /** Null until the opening entry is committed. */
+  private QueueEngine engine;
+
+  private QueueState state;
+  private Future<?> timer = CompletableFuture.completedFuture(null);
+  private PartitionError closeReason;
+  private long openHighWatermark;
+  private long chargedBytes;
+  private boolean indexFull;
+  private boolean copying;
+  private String deadLetterProblem = "";
+  private volatile QueueService.Stats lastStats;
+
+  Dispatcher(QueueInfo queue, QueueService service, PartitionQueues owner, long term) {
+    this.queue = queue;
+    this.service = service;
+    this.owner = owner;
+    this.term = term;
+    partition = owner.partition;
+    thread = owner.thread;
+    log = owner.log;
+    wake = thread.coalesce(() -> guarded(this::step));
+    batcher = new ChangeBatcher(partition, term, queue.getId(), thread, this::replicated);
+    barrier = new BarrierHold(partition, queue.getName(), queue.getId(), wake);
+  }
+
+  void start() {
+    openHighWatermark = partition.highWatermark();
+    boolean latest =
+        queue.getSettings().getStartAtLatest()
+            && partition.id().partition() < queue.getInitialPartitions();
+    batcher.open(latest ? openHighWatermark : partition.logStartOffset());
+  }
+
+  private void replicated(PartitionError error) {
+    if (error != null) {
+      close(error);
+    } else if (engine == null) {
+      guarded(this::load);
+    } else {
+      wake.run();
+    }
+  }
+
+  private void load() {
+    if (partition.readableEnd() < openHighWatermark) {
+      // Inherited deliveries may refer to records that the local disk has yet to write.
+      thread.schedule(1, () -> guarded(this::load));
+      return;
+    }
+    state = owner.copyOfState(queue.getId());
+    long now = service.clock.millis();
+    long start =
+        log.indexStart(queue.getSettings(), state.startOffset(), state.firstUnfinished(), now);
+    engine =
+        new QueueEngine(queue, state, service.store, start, new SplittableRandom(), batcher::add);
+    engine.renewLeases(now);
+    tick();
+  }
+
+  /** Accounts for memory and publishes the statistics. */
+  private void tick() {
+    long indexBytes = engine.compressIndex();
+    charge(indexBytes + state.compress());
+    long allowance = service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_MEMORY_BYTES;
+    engine.setMaxDeliveryBytes(allowance);
+    indexFull = indexBytes >= allowance;
+    step();
+    lastStats = new QueueService.Stats(queue.getName(), queue.getTopic(), stats());
+    thread.schedule(TICK_MILLIS, () -> guarded(this::tick));
+  }
+
+  private void charge(long bytes) {
+    service.memory.charge(bytes - chargedBytes);
+    chargedBytes = bytes;
+  }
+
+  private void step() {
+    if (engine != null && !batcher.isCongested()) {
+      advance();
+      servePolls();
+      batcher.flush(); // Replicate while scanning.
+      scan();
+      copyDeadLetters();
+      timer.cancel(false);
+      long delay = engine.nextTimer() - service.clock.millis();
+      if (delay < TICK_MILLIS) {
+        timer = thread.schedule(delay, wake);
+      }
+    }
+    batcher.flush();
+  }
+
+  private void advance() {
+    engine.truncate(partition.logStartOffset(), Disposition.LOST);
+    engine.advance(service.clock.millis());
+  }
+
+  private void scan() {
+    long from = Math.max(engine.nextOffsetToIndex(), partition.logStartOffset());
+    long end = Math.min(partition.readableEnd(), from + QueueEngine.STEP_RECORDS);
+    if (from < end && !indexFull) {
+      engine.index(log.scan(from, end, SCAN_BYTES));
+      wake.run();
+    }
+  }
+
+  // Delivery
+
+  /** Serves a poll now, or keeps it waiting. */
+  void addPoll(Poll poll) {
+    if (polls.size() >= MAX_POLLS) {
+      poll.take();
+      poll.responder.fail(ErrorCode.THROTTLED, MAX_POLLS + " polls are waiting for " + this);
+      return;
+    }
+    polls.add(poll);
+    guarded(
+        () -> {
+          advance();
+          servePolls();
+          wake.run();
+        });
+  }
+
+  void removePoll(Poll poll) {
+    polls.remove(poll);
+  }
+
+  boolean hasReady() {
+    return closeReason == null && !peek(1).isEmpty();
+  }
+
+  private List<Long> peek(int maxCount) {
+    long end = partition.highWatermark();
+    return engine.peek(maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
+  }
+
+  private void servePolls() {
+    while (!polls.isEmpty() && hasReady() && !batcher.isCongested()) {
+      Poll poll = polls.iterator().next();
+      if (poll.request.getMaxRecords() == 0) {
+        poll.respondEmpty();
+      } else {
+        lease(poll);
+      }
+    }
+  }
+
+  private void lease(Poll poll) {
+    QueueReceiveRequest request = poll.request;
+    ByteBudget budget = service.responses;
+    long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
+    long maxBytes = Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, budget.available() / 4));
+    var selection =
+        log.select(peek(Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS)), maxBytes);
+    poll.take();
+    int bytes = selection.bytes();
+    if (!budget.tryAcquire(bytes)) {
+      poll.responder.fail(
+          ErrorCode.THROTTLED,
+          "the broker holds %s of %s response bytes; retry later"
+              .formatted(budget.used(), budget.limit()));
+      return;
+    }
+    long millis =
+        request.getLeaseMillis() == 0
+            ? queue.getSettings().getLeaseMillis()
+            : request.getLeaseMillis();
+    var acquired =
+        engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+    FatalErrorHandler.watch(
+        batcher
+            .whenCommitted()
+            .handle(
+                (done, failure) -> {
+                  if (failure == null) {
+                    var response =
+                        poll.newResponse()
+                            .setPartition(partition.id().partition())
+                            .addAllAcquired(acquired)
+                            .setLeaseMillis(millis);
+                    ByteBuf payload =
+                        Unpooled.wrappedBuffer(selection.batches().toArray(ByteBuffer[]::new));
+                    poll.responder.respond(response.build(), payload, () -> budget.release(bytes));
+                  } else {
+                    budget.release(bytes);
+                    poll.responder.fail(failure);
+                  }
+                  return null;
+                }));
+  }
+
+  /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
+  private void copyDeadLetters() {
+    List<Long> offsets = copying ? List.of() : engine.pendingDeadLetters();
+    if (offsets.isEmpty()) {
+      return;
+    }
+    int source = partition.id().partition();
+    ByteBuffer batch = DeadLetterWriter.encode(queue, source, offsets, log, state);
+    List<Long> copied = offsets.subList(0, BatchHeader.recordCount(batch, 0));
+    copying = true;
+    batcher
+        .whenCommitted()
+        .thenCompose(
+            done ->
+                service.deadLetters.write(queue.getSettings().getDeadLetterTopic(), source, batch))
+        .whenComplete(
+            (done, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
+  }
+
+  private void copyEnded(List<Long> offsets, Throwable failure) {
+    FatalErrorHandler.reportIfError(failure);
+    if (failure == null) {
+      deadLetterProblem = "";
+      copying = false;
+      engine.deadLettered(offsets);
+      wake.run();
+      return;
+    }
+    String problem =
+        "cannot write to the dead-letter topic %s: %s"
+            .formatted(queue.getSettings().getDeadLetterTopic(), failure.getCause().getMessage());
+    if (deadLetterProblem.isEmpty()) {
+      LOG.warn("Keeping dead records in {}: {}", this, problem);
+    }
+    deadLetterProblem = problem;
+    thread.schedule(TICK_MILLIS, () -> copying = false);
+  }
+
+  // Requests
+
+  /** Throws {@link RequestRejectedException} unless requests can be served. */
+  void checkOpen() {
+    if (closeReason != null || engine == null) {
+      String reason =
+          closeReason == null ? "starting" : "restarting after: " + closeReason.message();
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "%s is %s", this, reason);
+    }
+    if (batcher.isCongested()) {
+      throw new RequestRejectedException(
+          ErrorCode.THROTTLED, "%s is waiting for replication; retry later", this);
+    }
+  }
+
+  /** Runs one of the operations below, and returns its result once that is committed. */
+  <T> CompletableFuture<T> call(Function<Dispatcher, T> operation) {
+    wake.run();
+    try {
+      advance();
+      T result = operation.apply(this);
+      return batcher.whenCommitted().thenApply(done -> result);
+    } catch (RequestRejectedException e) {
+      return CompletableFuture.failedFuture(e);
+    } catch (RuntimeException e) {
+      failed(e);
+      return CompletableFuture.failedFuture(
+          new RequestRejectedException(ErrorCode.NOT_READY, closeReason.message()));
+    }
+  }
+
+  ErrorInfo settle(Settlement settlement) {
+    if (settlement.getAction() == SettleAction.SETTLE_RELEASE
+        && settlement.getOffsetsCount() == 0) {
+      polls.stream()
+          .filter(poll -> poll.request.getLease() == settlement.getLease())
+          .findAny()
+          .ifPresent(Poll::respondEmpty);
+    }
+    try {
+      engine.settle(settlement);
+      return ErrorInfo.getDefaultInstance();
+    } catch (RequestRejectedException e) {
+      return Errors.info(e.code(), e.getMessage());
+    }
+  }
+
+  QueuePurgeResponse purge() {
+    long before = state.totals().getPurged();
+    engine.truncate(partition.highWatermark(), Disposition.PURGED);
+    return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
+  }
+
+  QueueResolveResponse resolve(long offset, boolean skip) {
+    engine.resolve(offset, skip);
+    return QueueResolveResponse.getDefaultInstance();
+  }
+
+  QueueDescribeResponse describe() {
+    var response = QueueDescribeResponse.newBuilder().setStats(stats());
+    engine.failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
+    return response.build();
+  }
+
+  QueueRecordInfo where(long offset) {
+    if (offset >= partition.highWatermark()) {
+      return QueueRecordInfo.newBuilder().setOffset(offset).build();
+    }
+    QueueRecordInfo.Builder info = engine.describe(offset);
+    if (!state.isFinished(offset) && offset < partition.readableEnd()) {
+      QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
+      byte[] key = record.view().key();
+      if (key != null) {
+        info.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MAX_KEY_BYTES)));
+      }
+      if (info.getState() == QueueRecordState.RECORD_DELAYED && info.getUntilMillis() == 0) {
+        info.setUntilMillis(record.deliverAt());
+      }
+    }
+    return info.build();
+  }
+
+  private QueuePartitionStats stats() {
+    var stats = engine.stats(partition.highWatermark()).setPartition(partition.id().partition());
+    if (state.firstUnfinished() < stats.getHighWatermark()) {
+      stats.setOldestAgeMillis(
+          Math.max(1, service.clock.millis() - log.timeOf(state.firstUnfinished())));
+    }
+    if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
+      stats.setProblem(deadLetterProblem);
+    } else if (engine.isFull()) {
+      stats.setProblem(
+          "first deliveries are paused until some of the %s leased, retrying or dead records finish"
+              .formatted(state.deliveries().size()));
+    } else if (indexFull) {
+      stats.setProblem(
+          "the index is at its memory limit; new records wait until older ones finish");
+    } else if (queue.getSettings().getOrdered()) {
+      stats.setProblem(barrier.describe());
+    }
+    return stats.build();
+  }
+
+  /** Returns the statistics of the last tick, or null. */
+  QueueService.Stats lastStats() {
+    return lastStats;
+  }
+
+  // Failures
+
+  private void guarded(Runnable action) {
+    try {
+      if (closeReason == null) {
+        action.run();
+      }
+    } catch (RuntimeException e) {
+      failed(e);
+    }
+  }
+
+  private void failed(RuntimeException e) {
+    if (e instanceof UncheckedIOException) {
+      LOG.warn("Restarting {}: {}", this, e.getCause().getMessage());
+    } else {
+      LOG.error("Restarting {}", this, e);
+    }
+    close(new PartitionError(ErrorCode.NOT_READY, e.toString()));
+  }
+
+  boolean isRunningIn(long leaderTerm) {
+    return closeReason == null && term == leaderTerm;
+  }
+
+  void close(PartitionError reason) {
+    if (closeReason != null) {
+      return;
+    }
+    closeReason = reason;
+    lastStats = null;
+    batcher.close(reason.message());
+    for (Poll poll : List.copyOf(polls)) {
+      poll.take();
+      poll.responder.fail(reason.code(), reason.message());
+    }
+    if (engine != null) {
+      engine.close();
+    }
+    charge(0);
+    owner.reconcileLater();
+  }
+
+  @Override
+  public String toString() {
+    return "queue " + queue.getName() + " on " + partition.id();
+  }
+}

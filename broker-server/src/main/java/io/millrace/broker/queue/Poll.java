@@ -1,0 +1,70 @@
+package io.millrace.broker.queue;
+
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.Responder;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueReceiveResponse;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.Future;
+
+/**
+ * A receive request that waits at several dispatchers until the first of them takes it. Confined to
+ * their thread.
+ */
+final class Poll {
+
+  private static final int MAX_WAIT_MILLIS = 60_000;
+
+  final QueueReceiveRequest request;
+  final Responder responder;
+
+  private final List<Dispatcher> dispatchers;
+  private Runnable cancelTriggers = () -> {};
+  private boolean taken;
+
+  Poll(QueueReceiveRequest request, Responder responder, List<Dispatcher> dispatchers) {
+    this.request = request;
+    this.responder = responder;
+    this.dispatchers = new ArrayList<>(dispatchers);
+  }
+
+  void start(QueueThread thread, Connection connection) {
+    // A random order keeps a busy partition from starving the others.
+    Collections.shuffle(dispatchers);
+    for (Dispatcher dispatcher : dispatchers) {
+      dispatcher.addPoll(this);
+      if (taken) {
+        return;
+      }
+    }
+    Future<?> timeout =
+        thread.schedule(Math.min(request.getMaxWaitMillis(), MAX_WAIT_MILLIS), this::respondEmpty);
+    Runnable removeListener = connection.onClose(() -> thread.execute(this::respondEmpty));
+    cancelTriggers =
+        () -> {
+          timeout.cancel(false);
+          removeListener.run();
+        };
+  }
+
+  /** Withdraws the poll from all dispatchers. The caller must respond. */
+  void take() {
+    taken = true;
+    cancelTriggers.run();
+    dispatchers.forEach(dispatcher -> dispatcher.removePoll(this));
+  }
+
+  void respondEmpty() {
+    if (!taken) {
+      take();
+      responder.respond(newResponse().build());
+    }
+  }
+
+  QueueReceiveResponse.Builder newResponse() {
+    return QueueReceiveResponse.newBuilder()
+        .setMoreReady(dispatchers.stream().anyMatch(Dispatcher::hasReady));
+  }
+}
