@@ -100,7 +100,9 @@ public record GroupApis(
     coordinator.reset(
         header,
         response -> {
-          if (header.getFinished() == 0 && response instanceof GroupResetResponse reset && reset.getFenceEpoch() != 0) {
+          if (header.getFinished() == 0
+              && response instanceof GroupResetResponse reset
+              && reset.getFenceEpoch() != 0) {
             events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", header.getGroup());
           }
           responder.respond(response);

@@ -2,8 +2,10 @@ package io.millrace.broker.queue;
 
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.cluster.MetadataService;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.ResponseContext;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -20,11 +22,17 @@ final class Poll {
   final QueueReceiveRequest request;
   final Responder responder;
 
+  private final MetadataService metadata;
   private final List<Dispatcher> dispatchers;
   private Runnable cancelTriggers = () -> {};
   private boolean taken;
 
-  Poll(QueueReceiveRequest request, Responder responder, List<Dispatcher> dispatchers) {
+  Poll(
+      QueueReceiveRequest request,
+      Responder responder,
+      MetadataService metadata,
+      List<Dispatcher> dispatchers) {
+    this.metadata = metadata;
     this.request = request;
     this.responder = responder;
     this.dispatchers = new ArrayList<>(dispatchers);
@@ -64,7 +72,9 @@ final class Poll {
   }
 
   QueueReceiveResponse.Builder newResponse() {
+    // A new metadata index makes the client look for added partitions.
     return QueueReceiveResponse.newBuilder()
+        .setContext(ResponseContext.newBuilder().setMetadataIndex(metadata.state().index()))
         .setMoreReady(dispatchers.stream().anyMatch(Dispatcher::hasReady));
   }
 }

@@ -188,7 +188,8 @@ public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog
                   .distinct()
                   .map(number -> service.dispatcher(queue, number))
                   .toList();
-          new Poll(header, responder, dispatchers).start(thread, request.connection());
+          new Poll(header, responder, service.metadata, dispatchers)
+              .start(thread, request.connection());
         });
   }
 

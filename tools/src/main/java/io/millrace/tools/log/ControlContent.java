@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.broker.queue.message.QueueEntry;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.state.message.BarrierEntry;
 import io.millrace.broker.state.message.GroupCommandsEntry;
@@ -41,6 +42,7 @@ record ControlContent(String type, Map<String, Object> fields) {
           case CONF -> fields(GroupConfiguration.parseFrom(value));
           case BARRIER -> fields(BarrierEntry.parseFrom(value));
           case TIME -> fields(TimeEntry.parseFrom(value));
+          case QUEUE -> fields(QueueEntry.parseFrom(value));
           case LOG_START -> fields(LogStartEntry.parseFrom(value));
           case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));
           case METADATA -> fields(MetadataCommand.parseFrom(value));
