@@ -81,8 +81,13 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
     mayHandle.release(2 * BACKLOG);
     await().atMost(LONG).until(() -> versions.count() >= sent);
     versions.verify(sent);
+    // All brokers may have new ports, which the idle client has not learned.
     var ends =
-        client.admin().listOffsets(partitions(partitions), OffsetSpec.latest()).join().values();
+        newClient()
+            .admin()
+            .listOffsets(partitions(partitions), OffsetSpec.latest())
+            .join()
+            .values();
     assertThat(ends).allMatch(end -> end.offset() > 0);
     assertThat(ends.stream().mapToLong(end -> end.offset()).sum()).isEqualTo(sent);
   }

@@ -150,7 +150,7 @@ public final class TopicSpec {
     }
 
     /**
-     * Sets the number of partitions. It cannot be changed later, and limits the number of active
+     * Sets the number of partitions. It can only grow later, and limits the number of active
      * consumers in a group.
      */
     public Builder partitions(int partitions) {

@@ -31,7 +31,7 @@ public final class TopicSettingsOptions {
   @Option(
       names = "--partitions",
       paramLabel = "N",
-      description = "Number of partitions. It cannot be changed later. Default: set by the cluster")
+      description = "Number of partitions. It can only grow later. Default: set by the cluster")
   private Integer partitions;
 
   @Option(
