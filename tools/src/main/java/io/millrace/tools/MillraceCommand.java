@@ -20,6 +20,7 @@ import io.millrace.tools.local.ClusterCommand;
 import io.millrace.tools.log.LogCommand;
 import io.millrace.tools.partition.PartitionCommand;
 import io.millrace.tools.partition.ReplicaCommand;
+import io.millrace.tools.queue.QueueCommand;
 import io.millrace.tools.quickstart.QuickstartCommand;
 import io.millrace.tools.records.ConsumeCommand;
 import io.millrace.tools.records.ProduceCommand;
@@ -47,10 +48,22 @@ import picocli.CommandLine.Spec;
     scope = ScopeType.INHERIT,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      QuickstartCommand.class, ClusterCommand.class, BrokerCommand.class, TopicCommand.class,
-      GroupCommand.class, PartitionCommand.class, ReplicaCommand.class, ProduceCommand.class,
-      ConsumeCommand.class, DlqCommand.class, WhereCommand.class, LoadCommand.class,
-      TortureCommand.class, BenchCommand.class, LogCommand.class
+      QuickstartCommand.class,
+      ClusterCommand.class,
+      BrokerCommand.class,
+      TopicCommand.class,
+      GroupCommand.class,
+      QueueCommand.class,
+      PartitionCommand.class,
+      ReplicaCommand.class,
+      ProduceCommand.class,
+      ConsumeCommand.class,
+      DlqCommand.class,
+      WhereCommand.class,
+      LoadCommand.class,
+      TortureCommand.class,
+      BenchCommand.class,
+      LogCommand.class
     })
 public final class MillraceCommand {
   private static final String LOGGING_PROPERTY = "logback.configurationFile";

@@ -87,7 +87,7 @@ class CommandLineTest {
         Arguments.of("dlq redrive t.g.dlq --limit 0", "--limit 0 is below 1; omit it"),
         Arguments.of("dlq purge t.g.dlq --limit 0", "--limit 0 is below 1; omit it"),
         Arguments.of("topics", "did you mean topic"),
-        Arguments.of("consume t --workers 2", "Missing required argument(s): --group"),
+        Arguments.of("consume t --workers 2", "either --group or --queue"),
         Arguments.of("group reset g --to-latest", "Missing required option: '--topic"),
         Arguments.of("dlq redrive t --rate Infinity", "'Infinity' is not a finite number"),
         Arguments.of(

@@ -2,6 +2,7 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.util.ArrayList;
@@ -50,7 +51,7 @@ public record FailureHeaders(
   public static final String LAST_AT = "failure-last-at";
 
   /** Names the only group that should process a redriven dead letter. Other groups skip it. */
-  public static final String REDRIVE_GROUP = "redrive-group";
+  public static final String REDRIVE_GROUP = QueueHeaders.REDRIVE_GROUP;
 
   public static final int MAX_STACK_CHARS = 4_096;
   public static final int MAX_REASON_CHARS = 1_024;

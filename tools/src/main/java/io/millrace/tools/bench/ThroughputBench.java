@@ -13,7 +13,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The options and reporting that the produce and consume benchmarks share. */
+/** The options and reporting that the throughput benchmarks share. */
 abstract class ThroughputBench implements Callable<Integer> {
   private static final Duration SIGNAL_GRACE = Duration.ofSeconds(10);
 

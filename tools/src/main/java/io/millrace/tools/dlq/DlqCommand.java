@@ -6,7 +6,7 @@ import picocli.CommandLine.Command;
 @Command(
     name = "dlq",
     description = {
-      "Inspect, redrive and purge records that a consumer group failed to process.",
+      "Inspect, redrive and purge records that a consumer group or queue failed to process.",
       "Dead letters are stored in topics named TOPIC.GROUP.dlq, with the failure in their"
           + " headers."
     },

@@ -104,19 +104,19 @@ final class DlqRedriveCommand implements Callable<Integer> {
     }
   }
 
-  /** Returns the groups that have redriven records but no members. */
+  /** Returns the consumer groups that have redriven records but no members. */
   private List<String> emptyGroups(MillraceClient client, Redrive.Result result)
       throws InterruptedException {
     GroupAdmin.Listing listing =
         Calls.await(client.admin().groups().list(), connect.requestTimeout());
-    Set<String> activeGroups =
+    Set<String> idleGroups =
         listing.groups().stream()
-            .filter(group -> group.members() > 0)
+            .filter(group -> group.members() == 0)
             .map(GroupAdmin.Group::name)
             .collect(Collectors.toSet());
     // An incomplete listing does not prove that a group is empty.
     return listing.brokerErrors().isEmpty()
-        ? result.groups().stream().filter(group -> !activeGroups.contains(group)).toList()
+        ? result.groups().stream().filter(idleGroups::contains).toList()
         : List.of();
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
@@ -14,8 +15,10 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -100,8 +103,10 @@ final class Redrive {
               marker.checkCanMark(letter);
               throttler.await();
               ProducerRecord<byte[], byte[]> copy = copy(letter);
+              if (targets.add(copy.topic())) {
+                requireNotCompacted(copy.topic());
+              }
               Calls.await(producer.send(copy), timeout);
-              targets.add(copy.topic());
               FailureHeaders headers = FailureHeaders.of(letter);
               if (headers != null && headers.group() != null) {
                 groups.add(headers.group());
@@ -131,6 +136,14 @@ final class Redrive {
       progress.clear();
     }
     return new Result(sent, returned, stopped, targets, groups);
+  }
+
+  private void requireNotCompacted(String topic) throws InterruptedException {
+    if (Topics.existing(client.admin(), topic, timeout).cleanupPolicy() != CleanupPolicy.DELETE) {
+      throw new CommandException(
+          "topic %s is compacted, so a redriven record could replace a newer value; consume %s instead",
+          topic, letters.topic());
+    }
   }
 
   /** Returns the topic to which a dead letter is sent. */

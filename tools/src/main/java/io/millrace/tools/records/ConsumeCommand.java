@@ -3,12 +3,14 @@ package io.millrace.tools.records;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
@@ -72,7 +74,7 @@ public final class ConsumeCommand implements Callable<Integer> {
       names = "--timeout",
       paramLabel = "TIME",
       description =
-          "Stop if no record arrives for this long. Without --follow or --group, that is an error,"
+          "Stop if no record arrives for this long. Unless following the topic, that is an error,"
               + " and the default is --request-timeout.")
   private Duration timeout;
 
@@ -99,7 +101,7 @@ public final class ConsumeCommand implements Callable<Integer> {
   @Option(names = "--null", paramLabel = "TEXT", description = "Text for null keys and values.")
   private String nullMarker = "";
 
-  @ArgGroup(exclusive = false, heading = "Consumer group options:%n")
+  @ArgGroup(exclusive = false, heading = "Consumer group and queue options:%n")
   private GroupOptions group;
 
   ConsumeCommand(CommandContext context) {
@@ -119,13 +121,39 @@ public final class ConsumeCommand implements Callable<Integer> {
     var recordFormat = new RecordFormat(format, keySeparator, delimiter, nullMarker);
     if (group == null) {
       read(start, recordFormat);
+      return ExitCodes.OK;
+    }
+    group.validate();
+    var behaviour =
+        new PrintingHandler.Behaviour(
+            group.workNanos(), group.failureProbability(), max == null ? 0 : max, timeout);
+    var handler = new PrintingHandler(recordFormat, context.terminal().out(), behaviour);
+    if (group.queue() == null) {
+      consumeInGroup(start, handler);
     } else {
-      consumeInGroup(start, recordFormat);
+      consumeQueue(handler);
     }
     return ExitCodes.OK;
   }
 
-  private void consumeInGroup(StartPoint start, RecordFormat recordFormat)
+  private void consumeQueue(PrintingHandler handler) throws InterruptedException {
+    if (!partitions.isEmpty() || !from.equalsIgnoreCase("earliest")) {
+      throw new UsageException("--queue cannot be used with --partition or --from");
+    }
+    try (MillraceClient client = connect.connect(context)) {
+      for (QueueSpec queue :
+          Calls.await(client.admin().queues().list(), connect.requestTimeout())) {
+        if (queue.name().equals(group.queue()) && !queue.topic().equals(topic)) {
+          throw new CommandException(
+              "queue %s consumes topic %s, not %s", queue.name(), queue.topic(), topic);
+        }
+      }
+      context.onSignal(handler::stop, SIGNAL_GRACE);
+      new QueueConsumeRun(handler, context.progress()).run(client, group.queueConfig());
+    }
+  }
+
+  private void consumeInGroup(StartPoint start, PrintingHandler handler)
       throws InterruptedException {
     if (!partitions.isEmpty() || start.offset() != null) {
       throw new UsageException(
@@ -138,12 +166,8 @@ public final class ConsumeCommand implements Callable<Integer> {
     }
     try (MillraceClient client = connect.connect(context)) {
       Topics.existing(client.admin(), topic, connect.requestTimeout());
-      var behaviour =
-          new GroupConsumeRun.Behaviour(
-              group.workNanos(), group.failureProbability(), max == null ? 0 : max, timeout);
-      var run =
-          new GroupConsumeRun(client, config, recordFormat, context.terminal().out(), behaviour);
-      context.onSignal(run::stop, SIGNAL_GRACE);
+      var run = new GroupConsumeRun(client, config, handler);
+      context.onSignal(handler::stop, SIGNAL_GRACE);
       context.progress().step(run.summary(run.run(context.progress())));
     }
   }

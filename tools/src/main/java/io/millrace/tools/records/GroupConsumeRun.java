@@ -3,74 +3,36 @@ package io.millrace.tools.records;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
-import java.io.IOException;
-import java.io.PrintStream;
 import java.time.Duration;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
 
-/**
- * Runs {@code consume --group}: a subscription whose handler prints each record. {@link #stop} may
- * be called from any thread.
- */
+/** Runs {@code consume --group}: a subscription whose handler prints each record. */
 final class GroupConsumeRun {
-  private static final long CHECK_MILLIS = 200;
   private static final long HEALTH_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
 
   /** The minimum wait for a first partition. It outlasts the session of a crashed predecessor. */
   private static final long ASSIGNMENT_WAIT_NANOS = TimeUnit.SECONDS.toNanos(15);
 
-  /**
-   * The simulated work and the conditions that end the run.
-   *
-   * @param workNanos the processing time of each record
-   * @param failShare the fraction of attempts that fail, from 0 to 1
-   * @param maxRecords the number of records to print, or 0 for no limit
-   * @param idle the maximum time without progress, or zero for no limit
-   */
-  record Behaviour(long workNanos, double failShare, long maxRecords, Duration idle) {}
-
   private final MillraceClient client;
   private final ConsumerConfig config;
-  private final RecordFormat format;
-  private final PrintStream out;
-  private final Behaviour behaviour;
-  private final AtomicLong begun = new AtomicLong();
-  private final AtomicLong written = new AtomicLong();
-  private final CountDownLatch stop = new CountDownLatch(1);
-  private final AtomicInteger handling = new AtomicInteger();
+  private final PrintingHandler handler;
   private final long startNanos = System.nanoTime();
-  private volatile Throwable failure;
 
-  GroupConsumeRun(
-      MillraceClient client,
-      ConsumerConfig.Builder config,
-      RecordFormat format,
-      PrintStream out,
-      Behaviour behaviour) {
+  GroupConsumeRun(MillraceClient client, ConsumerConfig.Builder config, PrintingHandler handler) {
     this.client = client;
-    this.config = config.errorListener(this::onError).build();
-    this.format = format;
-    this.out = out;
-    this.behaviour = behaviour;
+    this.config = config.errorListener(handler::fail).build();
+    this.handler = handler;
   }
 
   /** Consumes until a limit is reached or the run is stopped. Throws if it could not consume. */
   ConsumerStats run(Progress progress) throws InterruptedException {
-    Subscription subscription = client.subscribe(config, this::handle);
+    Subscription subscription = client.subscribe(config, handler);
     try {
       monitor(subscription, progress);
     } finally {
@@ -79,15 +41,8 @@ final class GroupConsumeRun {
       subscription.close(config.ackMode() == AckMode.MANUAL ? Duration.ZERO : CLOSE_TIMEOUT);
     }
     subscription.awaitTermination();
-    if (failure != null) {
-      throw new CommandException("cannot consume: %s", failure.getMessage());
-    }
+    handler.checkNotFailed();
     return subscription.stats();
-  }
-
-  private void onError(Throwable error) {
-    failure = error;
-    stop();
   }
 
   private void monitor(Subscription subscription, Progress progress) throws InterruptedException {
@@ -97,7 +52,7 @@ final class GroupConsumeRun {
     boolean assigned = false;
     String shownHealth = "";
     ConsumerStats shownStats = null;
-    while (!stop.await(CHECK_MILLIS, TimeUnit.MILLISECONDS)) {
+    while (!handler.awaitStop()) {
       long now = System.nanoTime();
       ConsumerStats stats = subscription.stats();
       if (finished(stats) != finished || (!assigned && !subscription.assignment().isEmpty())) {
@@ -105,8 +60,8 @@ final class GroupConsumeRun {
         finished = finished(stats);
         activeNanos = now;
       }
-      long idleNanos = handling.get() > 0 ? 0 : now - activeNanos;
-      boolean timedOut = !behaviour.idle().isZero() && idleNanos >= behaviour.idle().toNanos();
+      long idleNanos = handler.isBusy() ? 0 : now - activeNanos;
+      boolean timedOut = handler.exceedsTimeout(idleNanos);
       if (timedOut && assigned) {
         return;
       }
@@ -150,43 +105,5 @@ final class GroupConsumeRun {
     if (count > 0) {
       text.append(", ").append(Formats.count(count)).append(' ').append(label);
     }
-  }
-
-  private void handle(ConsumerRecord<byte[], byte[]> record) throws IOException {
-    handling.incrementAndGet();
-    try {
-      work(record);
-    } finally {
-      handling.decrementAndGet();
-    }
-  }
-
-  private void work(ConsumerRecord<byte[], byte[]> record) throws IOException {
-    if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
-      throw new PostponedException("--max is reached");
-    }
-    if (behaviour.workNanos() > 0) {
-      LockSupport.parkNanos(behaviour.workNanos());
-    }
-    if (behaviour.failShare() > 0
-        && ThreadLocalRandom.current().nextDouble() < behaviour.failShare()) {
-      begun.decrementAndGet();
-      throw new RetryableFailureException("failed by --fail-rate");
-    }
-    synchronized (out) {
-      format.write(record, out);
-      if (out.checkError()) {
-        // The pipe was closed, for example by head(1), or the disk is full.
-        stop.countDown();
-        throw new PostponedException("the output cannot be written");
-      }
-    }
-    if (behaviour.maxRecords() > 0 && written.incrementAndGet() >= behaviour.maxRecords()) {
-      stop.countDown();
-    }
-  }
-
-  void stop() {
-    stop.countDown();
   }
 }

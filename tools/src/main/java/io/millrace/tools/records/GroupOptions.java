@@ -5,11 +5,13 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import picocli.CommandLine.Option;
 
-/** The options of {@code consume --group}. */
+/** The options of {@code consume --group} and {@code consume --queue}. */
 final class GroupOptions {
   enum Ack {
     before,
@@ -19,16 +21,21 @@ final class GroupOptions {
 
   @Option(
       names = "--group",
-      required = true,
       paramLabel = "NAME",
       description = "Join this consumer group and commit offsets. Implies --follow.")
   private String group;
 
   @Option(
+      names = "--queue",
+      paramLabel = "NAME",
+      description = "Lease records from this queue and acknowledge each one. Implies --follow.")
+  private String queue;
+
+  @Option(
       names = "--prefetch",
       paramLabel = "N",
-      description = "Maximum unacknowledged records. Default: " + Prefetch.DEFAULT_RECORDS)
-  private int prefetch = Prefetch.DEFAULT_RECORDS;
+      description = "Maximum unacknowledged records. Default: 1000, or 2 per worker with --queue")
+  private Integer prefetch;
 
   @Option(
       names = "--ack",
@@ -39,7 +46,7 @@ final class GroupOptions {
   @Option(
       names = "--workers",
       paramLabel = "N",
-      description = "Number of workers. Records with the same key run in order. Default: 1")
+      description = "Number of workers. With --group, each key runs in order. Default: 1")
   private int workers = 1;
 
   @Option(names = "--work", paramLabel = "TIME", description = "Simulated time per record.")
@@ -60,9 +67,28 @@ final class GroupOptions {
     return failPercent / 100;
   }
 
-  ConsumerConfig.Builder config(String topic, OffsetSpec start) {
+  /** Returns the queue's name, or null for a consumer group. */
+  String queue() {
+    return queue;
+  }
+
+  void validate() {
+    if ((group == null) == (queue == null)) {
+      throw new UsageException("specify either --group or --queue");
+    }
+    if (queue != null && ack != Ack.after) {
+      throw new UsageException("--ack %s requires --group", ack);
+    }
     Quantities.requireAtLeast("--workers", workers, 1);
     Quantities.requireAtLeast("--prefetch", prefetch, 1);
+  }
+
+  QueueConsumerConfig.Builder queueConfig() {
+    var config = QueueConsumerConfig.builder(queue).workers(workers);
+    return prefetch == null ? config : config.prefetch(prefetch);
+  }
+
+  ConsumerConfig.Builder config(String topic, OffsetSpec start) {
     AckMode mode =
         switch (ack) {
           case before -> AckMode.AT_MOST_ONCE;
@@ -73,7 +99,7 @@ final class GroupOptions {
     return ConsumerConfig.builder(group, topic)
         .ackMode(mode)
         .workers(workers)
-        .prefetch(prefetch)
+        .prefetch(prefetch == null ? Prefetch.DEFAULT_RECORDS : prefetch)
         .failurePolicy(policy.build())
         .start(start);
   }

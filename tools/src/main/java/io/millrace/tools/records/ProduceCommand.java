@@ -4,6 +4,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
@@ -35,6 +36,7 @@ public final class ProduceCommand implements Callable<Integer> {
   @Mixin private ConnectOptions connect;
   @Mixin private ProducerOptions producerOptions;
   @Mixin private InputOptions input;
+  @Mixin private DeliveryOptions delivery;
 
   @Parameters(paramLabel = "TOPIC", description = "Topic to send to.")
   private String topic;
@@ -55,7 +57,8 @@ public final class ProduceCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--rate", rate, 0.0);
-    var parser = input.parser(topic, partition);
+    delivery.applyTo(ProducerRecord.of(topic, null)); // Rejects invalid options before any input.
+    var parser = input.parser(topic, partition).andThen(delivery::applyTo);
     ProducerConfig config = producerOptions.config(connect.requestTimeout());
     try (InputStream fileStream = file == null ? null : Files.newInputStream(file);
         DelimitedReader lines = input.reader(file == null ? context.terminal().in() : fileStream);

@@ -1,5 +1,6 @@
 package io.millrace.tools.where;
 
+import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.protocol.message.MemberNote;
@@ -24,10 +25,13 @@ record DeliveryStatus(
   enum State {
     WAITING,
     DELAYED,
+    BLOCKED,
     IN_FLIGHT,
     /** The partition has an owner, but the leader does not know what it has fetched. */
     WAITING_OR_IN_FLIGHT,
     COMMITTED,
+    /** The record has failed and is still in its queue. */
+    DEAD,
     DEAD_LETTER,
     REMOVED;
 
@@ -35,6 +39,31 @@ record DeliveryStatus(
     public String toString() {
       return name().toLowerCase(Locale.ROOT).replace('_', ' ');
     }
+  }
+
+  /** Translates the state that the leader keeps for a queue. */
+  static DeliveryStatus of(String queue, QueueAdmin.RecordStatus record) {
+    return switch (record.state()) {
+      case ABSENT, READY -> of(queue, record, State.WAITING, "ready for a consumer");
+      case IN_FLIGHT -> of(queue, record, State.IN_FLIGHT, "leased");
+      case DELAYED ->
+          of(
+              queue,
+              record,
+              State.DELAYED,
+              record.attempts() > 0 ? "waits for a retry" : "not due yet");
+      case BLOCKED -> of(queue, record, State.BLOCKED, "waits for an earlier record with its key");
+      case DEAD -> of(queue, record, State.DEAD, record.reason());
+      case FINISHED -> of(queue, record, State.COMMITTED, "acknowledged, or skipped by the queue");
+    };
+  }
+
+  private static DeliveryStatus of(
+      String queue, QueueAdmin.RecordStatus record, State state, String detail) {
+    String consumer = record.consumer().isEmpty() ? null : record.consumer();
+    Integer attempts = state == State.COMMITTED ? null : record.attempts();
+    return new DeliveryStatus(
+        queue, state, consumer, attempts, record.until().orElse(null), detail);
   }
 
   /** Derives the state from a consumer group's offsets. */

@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
@@ -41,8 +43,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "where",
     description = {
-      "Show a record's delivery state in each group.",
-      "The states are waiting, delayed, in flight, committed, dead letter and removed."
+      "Show a record's delivery state in each consumer group and queue.",
+      "The states are waiting, delayed, blocked, in flight, committed, dead, dead letter and removed."
     })
 public final class WhereCommand implements Callable<Integer> {
 
@@ -58,7 +60,10 @@ public final class WhereCommand implements Callable<Integer> {
       description = "The record, such as orders/0/4711.")
   private String record;
 
-  @Option(names = "--group", paramLabel = "G", description = "Show only this group.")
+  @Option(
+      names = {"--group", "--queue"},
+      paramLabel = "G",
+      description = "Show only this consumer group or queue.")
   private String onlyGroup;
 
   @Option(
@@ -112,6 +117,7 @@ public final class WhereCommand implements Callable<Integer> {
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
     List<DeliveryStatus> statuses =
         inConsumerGroups(admin, location, read == null ? null : read.key());
+    statuses.addAll(inQueues(admin.queues(), location));
     var search = new DeadLetterSearch(client, timeout, searchRecords, searchTime);
     Rows rows = rows(statuses, search, location, read == null ? -1 : read.timestampMillis());
     FailureHeaders failure = read == null ? null : FailureHeaders.of(read);
@@ -142,6 +148,18 @@ public final class WhereCommand implements Callable<Integer> {
 
   private boolean isSelected(String group) {
     return onlyGroup == null || onlyGroup.equals(group);
+  }
+
+  private List<DeliveryStatus> inQueues(QueueAdmin queues, RecordLocation location)
+      throws InterruptedException {
+    List<DeliveryStatus> statuses = new ArrayList<>();
+    for (QueueSpec queue : Calls.await(queues.list(), connect.requestTimeout())) {
+      if (queue.topic().equals(location.topic()) && isSelected(queue.name())) {
+        var call = queues.where(queue.name(), location.partition(), location.offset());
+        statuses.add(DeliveryStatus.of(queue.name(), Calls.await(call, connect.requestTimeout())));
+      }
+    }
+    return statuses;
   }
 
   private List<DeliveryStatus> inConsumerGroups(Admin admin, RecordLocation location, byte[] key)

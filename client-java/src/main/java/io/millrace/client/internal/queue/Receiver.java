@@ -148,7 +148,7 @@ final class Receiver {
             .setQueue(queue.getName())
             .setQueueId(queue.getId())
             .addAllPartitions(source.route.partitions())
-            .setConsumer(context.config().clientId())
+            .setConsumer(context.config().clientId() + "/" + ProcessHandle.current().pid())
             .setLease(UUID.randomUUID().getLeastSignificantBits())
             .setMaxRecords(records)
             .setMaxWaitMillis(waitMillis)

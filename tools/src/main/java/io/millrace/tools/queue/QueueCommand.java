@@ -1,0 +1,167 @@
+package io.millrace.tools.queue;
+
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Output.Rows;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace queue}. */
+@Command(
+    name = "queue",
+    description = {
+      "Create, inspect, purge and delete work queues.",
+      "A queue leases the records of a topic to any number of consumers; see consume --queue."
+    },
+    subcommands = {
+      CreateQueueCommand.class,
+      QueueCommand.ListQueues.class,
+      QueueCommand.Describe.class,
+      QueueCommand.Retry.class,
+      QueueCommand.Skip.class,
+      QueueCommand.Purge.class,
+      QueueCommand.Delete.class
+    })
+public final class QueueCommand {
+
+  @Command(name = "list", description = "List queues with their record counts.")
+  static final class ListQueues extends QueueSubcommand {
+    ListQueues(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      var calls = await(queues.list()).stream().map(spec -> queues.describe(spec.name())).toList();
+      List<Map<String, Object>> lines = new ArrayList<>();
+      List<String> errors = new ArrayList<>();
+      for (var call : calls) {
+        QueueAdmin.Description queue = await(call);
+        lines.add(QueueFields.summary(queue));
+        queue.errors().forEach(error -> errors.add(queue.spec().name() + ", " + error));
+      }
+      if (lines.isEmpty() && output.isTable()) {
+        output.message("no queues");
+      } else {
+        output.rows(Rows.from(lines));
+      }
+      failIfIncomplete(errors);
+    }
+  }
+
+  @Command(
+      name = "describe",
+      description = {
+        "Show a queue's settings and its records by state.",
+        "Blocked records wait for an earlier record with their key. Dead records have failed and are"
+            + " still in the queue; dead-lettered ones have left it."
+      })
+  static final class Describe extends QueueSubcommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    Describe(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      QueueAdmin.Description queue = await(queues.describe(name));
+      output.fields(QueueFields.details(queue));
+      if (queue.spec().blockKeyOnFailure() && queue.counts().dead() > 0) {
+        output.message(
+            "\nunblock a key with: queue retry|skip " + name + " --partition P --offset N");
+      }
+      failIfIncomplete(queue.errors());
+    }
+  }
+
+  /** The record to retry or skip. */
+  static final class Target {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    @Option(
+        names = "--partition",
+        paramLabel = "P",
+        required = true,
+        description = "Partition of the record.")
+    private int partition;
+
+    @Option(
+        names = "--offset",
+        paramLabel = "N",
+        required = true,
+        description = "Offset of the record.")
+    private long offset;
+  }
+
+  @Command(
+      name = "retry",
+      description = "Deliver a failed record again now, with its attempts reset.")
+  static final class Retry extends QueueSubcommand {
+    @Mixin private Target target;
+
+    Retry(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      await(queues.retry(target.name, target.partition, target.offset));
+      output.fields(Map.of("retriedOffset", target.offset));
+    }
+  }
+
+  @Command(name = "skip", description = "Dead-letter a failed record, so that its key continues.")
+  static final class Skip extends QueueSubcommand {
+    @Mixin private Target target;
+
+    Skip(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      await(queues.skip(target.name, target.partition, target.offset));
+      output.fields(Map.of("skippedOffset", target.offset));
+    }
+  }
+
+  @Command(name = "purge", description = "Discard all unfinished records. They stay in the topic.")
+  static final class Purge extends QueueSubcommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    Purge(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      output.fields(Map.of("purged", await(queues.purge(name))));
+    }
+  }
+
+  @Command(name = "delete", description = "Delete a queue. Its topic and dead letters are kept.")
+  static final class Delete extends QueueSubcommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    Delete(CommandContext context) {
+      super(context);
+    }
+
+    @Override
+    void run(QueueAdmin queues, Output output) throws InterruptedException {
+      await(queues.delete(name));
+      output.fields(Map.of("deleted", name));
+    }
+  }
+}

@@ -1,0 +1,111 @@
+package io.millrace.tools;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** Tests the commands for queues against a broker process. */
+@Timeout(180)
+class QueueCommandIT {
+
+  @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
+
+  private static String run(String command) {
+    return cluster.succeed(command.split(" ")).out();
+  }
+
+  private static String fail(String command) {
+    return cluster.fail(command.split(" "));
+  }
+
+  private static void produce(String lines, String arguments) {
+    cluster.succeedWith(lines, ("produce " + arguments).split(" "));
+  }
+
+  private static void awaitField(String queue, String field, int value) {
+    await()
+        .atMost(Duration.ofSeconds(60))
+        .untilAsserted(
+            () ->
+                assertThat(run("queue describe " + queue + " --output plain").lines())
+                    .contains(field + "\t" + value));
+  }
+
+  private static void failUntil(String topic, String queue, String field) {
+    await()
+        .atMost(Duration.ofSeconds(60))
+        .until(
+            () -> {
+              run("consume " + topic + " --queue " + queue + " --fail-rate 100% --timeout 500ms");
+              return run("queue describe " + queue + " --output plain")
+                  .contains("\n" + field + "\t1\n");
+            });
+  }
+
+  @Test
+  void createsConsumesPurgesAndDeletesAQueue() {
+    run("topic create jobs --partitions 1");
+    assertThat(fail("queue create work --topic jobs --filter a*")).contains("INVALID_FILTER");
+    run("queue create work --topic jobs");
+    produce("later\n", "jobs --delay 1h");
+    produce("a\nb\n", "jobs");
+    produce("urgent\n", "jobs --priority high");
+    produce("stale\n", "jobs --ttl 1ms");
+    assertThat(fail("produce jobs --delay 31d")).contains("INVALID_DELAY");
+    awaitField("work", "expired", 1);
+    assertThat(run("queue list --output plain")).contains("work\tjobs\t3\t0\t1\t");
+    assertThat(run("where jobs/0/0")).contains("work", "delayed");
+
+    assertThat(run("consume jobs --queue work --max 1 --prefetch 1")).isEqualTo("urgent\n");
+    awaitField("work", "ready", 2);
+    assertThat(fail("consume other --queue work")).contains("consumes topic jobs");
+    assertThat(fail("consume jobs --group work")).contains("WRONG_GROUP_TYPE");
+    assertThat(run("queue purge work --output plain")).isEqualTo("purged\t3\n");
+    run("queue delete work");
+    assertThat(fail("consume jobs --queue work")).contains("UNKNOWN_QUEUE");
+  }
+
+  @Test
+  void redrivesADeadLetterOnlyToItsQueue() {
+    run("topic create mail --partitions 1");
+    run("queue create sender --topic mail --max-attempts 1 --dedup-window 1h");
+    run("queue create archive --topic mail");
+    produce("hello\n", "mail --message-id 7");
+    failUntil("mail", "sender", "deadLettered");
+    assertThat(run("dlq show mail.sender.dlq")).contains("mail/0/0", "hello", "--fail-rate");
+    assertThat(run("where mail/0/0 --queue sender")).contains("dead letter", "mail.sender.dlq/0/0");
+
+    assertThat(run("dlq redrive mail.sender.dlq")).doesNotContain("has no members");
+    assertThat(run("consume mail --queue sender --max 1 --timeout 30s")).isEqualTo("hello\n");
+    awaitField("archive", "filtered", 1);
+  }
+
+  @Test
+  void retriesAndSkipsABlockedKey() {
+    run("topic create steps --partitions 1");
+    run("queue create flow --topic steps --ordered --block-key --max-attempts 1");
+    produce("one\ntwo\n", "steps --key anna");
+    failUntil("steps", "flow", "dead");
+    assertThat(run("queue describe flow")).contains("anna", "--fail-rate", "queue retry|skip");
+    assertThat(run("where steps/0/1")).contains("blocked");
+    run("queue retry flow --partition 0 --offset 0");
+    awaitField("flow", "ready", 1);
+    failUntil("steps", "flow", "dead");
+    run("queue skip flow --partition 0 --offset 0");
+    assertThat(run("consume steps --queue flow --max 1")).isEqualTo("two\n");
+  }
+
+  @Test
+  void benchmarkCountsEveryRecordAndCleansUp() {
+    for (String mode : List.of("--ordered", "--lone")) {
+      assertThat(run("bench queue --records 20 --warm-up 0 --output plain " + mode).lines())
+          .contains("records\t20", "failed\t0");
+    }
+    assertThat(run("topic list")).doesNotContain("bench");
+  }
+}
