@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.Producer;
+import io.millrace.client.queue.QueueConsumerConfig;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,6 +40,18 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
     createTopic(6);
     for (int i = 0; i < 3; i++) {
       newClient().subscribe(config().sessionTimeout(LONG).workers(4).build(), this::handle);
+    }
+    growWithKills(partitions);
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {12, 9})
+  void orderedQueueKeepsKeyOrder(int partitions) throws Exception {
+    createTopic(6);
+    client.admin().queues().create(QueueSpec.builder(group, topic).ordered(true).build()).join();
+    var config = QueueConsumerConfig.builder(group).workers(4).prefetch(50).build();
+    for (int i = 0; i < 3; i++) {
+      newClient().subscribeQueue(config, job -> handle(job.record()));
     }
     growWithKills(partitions);
   }

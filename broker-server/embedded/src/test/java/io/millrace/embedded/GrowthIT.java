@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -12,6 +13,7 @@ import io.millrace.client.consumer.Ordering;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.inspect.GroupDiagnosis;
 import io.millrace.client.producer.Producer;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,6 +21,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
@@ -110,6 +113,36 @@ class GrowthIT extends ConsumerGroupFixture {
     await()
         .atMost(LONG)
         .untilAsserted(() -> assertThat(List.copyOf(seen)).hasSize(KEYS).containsOnly("3"));
+  }
+
+  @Test
+  void orderedQueueWaitsVisiblyForOlderRecords() throws Exception {
+    createTopic(1);
+    var queues = client.admin().queues();
+    queues.create(QueueSpec.builder(group, topic).ordered(true).startAtLatest(true).build()).join();
+    KeyVersions versions = new KeyVersions();
+    CountDownLatch resume = new CountDownLatch(1);
+    newClient()
+        .subscribeQueue(
+            QueueConsumerConfig.builder(group).build(),
+            job -> {
+              resume.await();
+              versions.see(job.record());
+            });
+    var producer = client.producer();
+    updateAllKeys(producer);
+    grow(2);
+    updateAllKeys(producer);
+
+    await()
+        .atMost(LONG)
+        .untilAsserted(
+            () ->
+                assertThat(queues.describe(group).join().partitions())
+                    .anyMatch(partition -> partition.problem().equals(HOLD)));
+    resume.countDown();
+    await().atMost(LONG).until(() -> versions.count() >= 2 * KEYS);
+    versions.verify(2 * KEYS);
   }
 
   @Test

@@ -187,11 +187,11 @@ final class CommandPreparer {
 
   private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
     MetadataState state = group.state();
-    if (state.featureLevel() < MetadataState.MAX_FEATURE_LEVEL) {
+    if (state.featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
       throw new CommandRejectedException(
           ErrorCode.NOT_READY,
           "adding partitions needs feature level %d, but the cluster is at %d; upgrade all brokers",
-          MetadataState.MAX_FEATURE_LEVEL,
+          MetadataState.QUEUES_FEATURE_LEVEL,
           state.featureLevel());
     }
     int added = alter.getChanges().getPartitions() - topic.partitions().size();

@@ -48,7 +48,9 @@ public record BarrierProgress(
     if (group.isEmpty()) {
       return Long.MAX_VALUE;
     }
-    return partition.groups().firstUnprocessed(group);
+    return request.getQueueId() == 0
+        ? partition.groups().firstUnprocessed(group)
+        : partition.extension().firstUnfinishedOffset(request.getQueueId());
   }
 
   /** Asks all leaders of a topic. The result omits the partitions whose leader did not respond. */

@@ -93,18 +93,18 @@ public record GrowthDriver(
     List<CompletableFuture<Void>> checks = new ArrayList<>();
     holds.forEach(
         (hold, partition) -> {
-          var request = request(topic, hold.group(), hold.queueIncarnation());
+          var request = request(topic, hold.group(), hold.queueId());
           var response = byGroup.computeIfAbsent(request, each -> progress.collect(topic, each));
           checks.add(response.thenAccept(reached -> hold.checked(moves.check(partition, reached))));
         });
     checks.forEach(CompletableFuture::join);
   }
 
-  private static BarrierProgressRequest request(TopicEntry topic, String group, long incarnation) {
+  private static BarrierProgressRequest request(TopicEntry topic, String group, long queueId) {
     return BarrierProgressRequest.newBuilder()
         .setTopicId(Uuids.toBytes(topic.id()))
         .setGroup(group)
-        .setQueueIncarnation(incarnation)
+        .setQueueId(queueId)
         .build();
   }
 }

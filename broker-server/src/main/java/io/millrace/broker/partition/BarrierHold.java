@@ -21,20 +21,20 @@ public final class BarrierHold {
 
   private final Partition partition;
   private final String group;
-  private final long queueIncarnation;
+  private final long queueId;
   private final Runnable onChecked;
   private volatile Status status = new Status(0, Set.of());
 
   /**
    * Creates a hold.
    *
-   * @param queueIncarnation 0 for a consumer group
+   * @param queueId 0 for a consumer group
    * @param onChecked wakes the waiting requests, which call {@link #limit} again; must not block
    */
-  public BarrierHold(Partition partition, String group, long queueIncarnation, Runnable onChecked) {
+  public BarrierHold(Partition partition, String group, long queueId, Runnable onChecked) {
     this.partition = partition;
     this.group = group;
-    this.queueIncarnation = queueIncarnation;
+    this.queueId = queueId;
     this.onChecked = onChecked;
   }
 
@@ -76,7 +76,7 @@ public final class BarrierHold {
     return group;
   }
 
-  public long queueIncarnation() {
-    return queueIncarnation;
+  public long queueId() {
+    return queueId;
   }
 }

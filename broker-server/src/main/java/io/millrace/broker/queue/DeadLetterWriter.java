@@ -106,7 +106,7 @@ record DeadLetterWriter(
     if (TopicSettingsRules.isCompacted(topic.settings())) {
       return failed(ErrorCode.REJECTED, "it is compacted; change its cleanup policy");
     }
-    int partition = sourcePartition % topic.partitions().size();
+    int partition = sourcePartition % topic.settings().getPartitions();
     int leader = leaders.leader(topic.id(), partition).broker();
     if (leader == 0 || leader == brokerId) {
       return appendLocally(topic.id(), partition, batch);
