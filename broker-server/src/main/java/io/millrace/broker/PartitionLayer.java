@@ -1,5 +1,6 @@
 package io.millrace.broker;
 
+import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.controller.ClusterController;
@@ -113,9 +114,9 @@ final class PartitionLayer {
             metadata,
             membership,
             raft.peers::isReachable);
-    retention =
+    var compaction = new CompactionManager(executors, environment.clock(), context.diskSpace, config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS)); retention =
         new RetentionManager(
-            executors, local, replicas, metadata, config, context.diskSpace::level);
+            executors, local, replicas, metadata, compaction, config, context.diskSpace::level);
     reconciler =
         new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);

@@ -85,7 +85,7 @@ public record StatusReport(
           .setLogStartOffset(log.logStartOffset())
           .setLogEndOffset(log.logEndOffset())
           .setBytes(log.sizeBytes())
-          .setSegments(log.segmentCount())
+          .setSegments(log.segmentCount()).setCompacted(log.compacted().info())
           .addAllMembers(running.members().voterNames())
           .addAllLearners(running.members().learnerNames())
           .setChange(running.isLeader() ? changes.apply(view.spec().name()) : "")

@@ -17,7 +17,7 @@ public final class FetchSlice {
   private final List<FileCache.Handle> handles;
   private final int bytes;
   private final long baseOffset;
-  private final long nextOffset;
+  private final long nextOffset; private final long records;
 
   private boolean released;
 
@@ -26,16 +26,16 @@ public final class FetchSlice {
       List<FileCache.Handle> handles,
       int bytes,
       long baseOffset,
-      long nextOffset) {
+      long nextOffset, long records) {
     this.regions = List.copyOf(regions);
     this.handles = handles;
     this.bytes = bytes;
     this.baseOffset = baseOffset;
-    this.nextOffset = nextOffset;
+    this.nextOffset = nextOffset; this.records = records;
   }
 
   static FetchSlice empty(long offset) {
-    return new FetchSlice(List.of(), List.of(), 0, offset, offset);
+    return new FetchSlice(List.of(), List.of(), 0, offset, offset, 0);
   }
 
   public List<FileRange> regions() {
@@ -60,7 +60,10 @@ public final class FetchSlice {
     return nextOffset;
   }
 
-  public void release() {
+  /** Returns the number of records in the batches. After compaction, there are fewer records than offsets. */
+public long records() { return records; }
+
+public void release() {
     if (released) {
       throw new IllegalStateException("The slice at offset " + baseOffset + " was released twice");
     }

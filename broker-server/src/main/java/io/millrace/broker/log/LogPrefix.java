@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.log.compacted.message.Chunk;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
@@ -59,11 +61,12 @@ public final class LogPrefix {
     this.reader = reader;
   }
 
-  /** Describes all segments, oldest first, without I/O. */
+  /** Describes all segments, oldest first, without I/O. The chunks of a compacted file replace the segments that it covers. */
   public List<SegmentStats> segments() {
     LogView view = state.view;
-    List<SegmentStats> stats = new ArrayList<>();
-    for (LogSegment segment : view.segments()) {
+    List<SegmentStats> stats = new ArrayList<>(); long compactedEnd = 0;
+for (Chunk chunk : state.compacted.chunks()) { compactedEnd = chunk.getEndOffset(); stats.add(new SegmentStats(chunk.getBaseOffset(), compactedEnd, chunk.getBytes(), chunk.getLogTimeMillis(), false)); }
+for (LogSegment segment : uncompacted(view, compactedEnd)) {
       IndexEntry end = view.endOf(segment);
       boolean active = segment == view.active();
       long baseOffset = segment.name().baseOffset();
@@ -76,8 +79,10 @@ public final class LogPrefix {
   /** Returns the total size of all record batches, without I/O. */
   public long recordBytes() {
     LogView view = state.view;
-    return view.segments().stream().mapToLong(segment -> view.endOf(segment).recordBytes()).sum();
-  }
+    CompactedInfo compacted = state.compacted.info();
+return compacted.getBytes() + uncompacted(view, compacted.getEndOffset()).stream().mapToLong(segment -> view.endOf(segment).recordBytes()).sum(); }
+
+private static List<LogSegment> uncompacted(LogView view, long compactedEnd) { return compactedEnd == 0 ? view.segments() : view.fromOffset(compactedEnd); }
 
   /**
    * Returns the log's first index after dropping all eligible segments. A closed segment is
@@ -237,10 +242,6 @@ public final class LogPrefix {
   private void delete(LogSegment segment) throws IOException {
     state.excludingReaders(() -> readable.removeIf(view -> view.active() == segment));
     segment.delete(state.disk);
-    try {
-      state.disk.syncDirectory(state.directory);
-    } catch (IOException e) {
-      throw state.fail("fsync of the directory", e);
-    }
+    state.forceDirectorySync();
   }
 }

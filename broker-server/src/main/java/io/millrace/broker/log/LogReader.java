@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.HeaderIterator;
 import io.millrace.broker.log.segment.IndexEntry;
@@ -19,7 +21,7 @@ import java.util.function.ToLongFunction;
  */
 final class LogReader {
 
-  private static final int MAX_DECOMPRESSED_BYTES = 64 << 20;
+  
   private static final int HINTS = 16;
   private static final int INDEX_READ_ENTRIES = 64;
 
@@ -151,7 +153,7 @@ final class LogReader {
         if (!batch.isControl()
             && batch.nextOffset() > fromOffset
             && batch.maxTimestamp() >= timestamp) {
-          OffsetAndTimestamp found = firstRecord(batch, timestamp, fromOffset);
+          OffsetAndTimestamp found = firstRecord(batch.readBatch(), timestamp, fromOffset);
           if (found != null) {
             return found.offset() < endOffset ? found : null;
           }
@@ -161,10 +163,9 @@ final class LogReader {
     return null;
   }
 
-  private static OffsetAndTimestamp firstRecord(
-      HeaderIterator batch, long timestamp, long fromOffset) throws IOException {
+  static OffsetAndTimestamp firstRecord(ByteBuffer batch, long timestamp, long fromOffset) {
     try {
-      for (RecordView record : BatchReader.records(batch.readBatch(), MAX_DECOMPRESSED_BYTES)) {
+      RecordCursor record = new RecordCursor(batch); while (record.next()) {
         if (record.timestamp() >= timestamp && record.offset() >= fromOffset) {
           return new OffsetAndTimestamp(record.offset(), record.timestamp());
         }
@@ -172,7 +173,7 @@ final class LogReader {
       return null;
     } catch (InvalidBatchException e) {
       // Older releases stored records unvalidated. Point at the batch and let the client report it.
-      return new OffsetAndTimestamp(Math.max(batch.offset(), fromOffset), batch.maxTimestamp());
+      return new OffsetAndTimestamp(Math.max(BatchHeader.baseOffset(batch, 0), fromOffset), BatchHeader.maxTimestamp(batch, 0));
     }
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.FileCache;
 import io.millrace.broker.io.PendingIo;
@@ -15,7 +16,7 @@ import java.util.concurrent.locks.ReentrantReadWriteLock;
  * The state and locks shared by the parts of one {@link PartitionLog}. Locks are acquired in the
  * order in which they are declared.
  */
-final class LogState {
+final class LogState implements CompactedPrefix.Owner {
 
   private static final int MAX_IDLE_FILES = 4;
 
@@ -23,7 +24,7 @@ final class LogState {
   final Path directory;
   final LogIdentity identity;
   final LogListener listener;
-  final FileCache files;
+  final FileCache files; final CompactedPrefix compacted;
   final PendingIo pendingIo = new PendingIo();
 
   /** Held while old segments are dropped or deleted. */
@@ -63,8 +64,9 @@ final class LogState {
     this.identity = identity;
     this.config = config;
     this.listener = listener;
-    this.files = new FileCache(disk, MAX_IDLE_FILES);
-  }
+    this.files = new FileCache(disk, MAX_IDLE_FILES); this.compacted = new CompactedPrefix(disk, directory, identity, this); }
+
+@Override public long firstIndex() { return view.firstIndex(); }
 
   LogSegment newSegment(SegmentName name) {
     return new LogSegment(files, directory, name);
@@ -96,7 +98,10 @@ final class LogState {
     }
   }
 
-  boolean failed() {
+  @Override public void forceDirectorySync() throws LogFailedException {
+try { disk.syncDirectory(directory); } catch (IOException e) { throw fail("fsync of the directory", e); } }
+
+boolean failed() {
     return failure.get() != null;
   }
 

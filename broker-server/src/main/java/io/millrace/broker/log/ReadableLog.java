@@ -15,7 +15,7 @@ public interface ReadableLog {
   /** Returns {@code firstIndex() - 1} if the log is empty. */
   long lastIndex();
 
-  /** Returns the offset of the first stored record. */
+  /** Returns the offset of the first record in the segments. */
   long logStartOffset();
 
   /** Returns the offset after the last stored record. */

@@ -73,7 +73,7 @@ final class SliceBuilder {
       return FetchSlice.empty(offset);
     }
 
-    return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset);
+    return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset, nextOffset - baseOffset);
   }
 
   private void addSegment(LogSegment next) throws IOException {

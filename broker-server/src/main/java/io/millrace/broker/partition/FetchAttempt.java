@@ -117,7 +117,7 @@ final class FetchAttempt {
         limitReached = true;
         return;
       }
-      long records = slice.nextOffset() - target.position();
+      long records = Math.min(slice.records(), slice.nextOffset() - target.position());
       slices[i] = slice;
       deliverUpTo[i] = target.position() + Math.min(allowed, records);
       bytes += slice.bytes();
@@ -132,11 +132,10 @@ final class FetchAttempt {
     PartitionLog log = target.partition().log();
     long position = target.position();
     long end = position + Math.min(maxRecords, readableEnd - position);
-    try {
-      if (target.unreadableOffset() >= 0) {
+    int byteLimit = (int) Math.min(target.maxBytes(), maxBytes); try { FetchSlice compacted = log.sliceCompacted(position, maxRecords, byteLimit); if (compacted != null) { return compacted; } if (target.unreadableOffset() >= 0) {
         log.verifyBatchAt(target.unreadableOffset());
       }
-      FetchSlice slice = log.slice(position, end, (int) Math.min(target.maxBytes(), maxBytes));
+      FetchSlice slice = log.slice(position, end, byteLimit);
       if (slice.isEmpty() && end < readableEnd) {
         // The next batch exceeds the credit, so send only that batch.
         slice.release();

@@ -16,6 +16,7 @@ import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -60,7 +61,10 @@ public final class Partition implements ReplicaStateMachine {
     }
   }
 
-  private final PartitionId id;
+  /** A clean point, and an entry at which it was in effect. */
+private record CleanPointAt(CleanPoint point, long index, long term) {}
+
+private final PartitionId id;
   private final PartitionEnvironment environment;
   private final RaftGroup raft;
   private final PartitionLog log;
@@ -78,7 +82,7 @@ public final class Partition implements ReplicaStateMachine {
   private volatile long logStartOffset;
   private volatile long logTime;
   private volatile long appliedBytes;
-  private volatile long leaderTerm;
+  private volatile long leaderTerm; private volatile CleanPointAt cleanPoint = new CleanPointAt(CleanPoint.getDefaultInstance(), 0, 0);
 
   // Used only by the apply thread.
   private long appliedTerm;
@@ -207,10 +211,16 @@ public final class Partition implements ReplicaStateMachine {
    * On the leader, advances the replicated log start offset to the first offset in the local log.
    */
   public void replicateLocalLogStart() {
-    sequencer.moveLogStart(log.logStartOffset(), this::logIfFailed);
+    sequencer.moveLogStart(log.firstStoredOffset(), this::logIfFailed);
   }
 
-  private void logIfFailed(PartitionError error) {
+  /** On the leader, tells all replicas to compact up to a point at or below the high watermark. */
+public void proposeCleanPoint(CleanPoint point) { sequencer.proposeCleanPoint(point, this::logIfFailed); }
+
+/** Sets whether records without a key are rejected, as they are on a compacted topic. */
+public void requireKeys(boolean required) { sequencer.requireKeys(required); }
+
+private void logIfFailed(PartitionError error) {
     if (error != null) {
       LOG.debug("Did not append a control entry to {}", error.message());
     }
@@ -258,7 +268,7 @@ public final class Partition implements ReplicaStateMachine {
           : new OffsetResult(null, found.offset(), found.timestampMillis());
     } catch (IOException e) {
       return OffsetResult.of(id.error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e), -1);
-    }
+    } catch (CorruptLogException e) { return OffsetResult.of(readFailed(logStartOffset(), e), -1); }
   }
 
   /**
@@ -396,7 +406,7 @@ public final class Partition implements ReplicaStateMachine {
     } else if (entry instanceof ControlEntry.Barrier barrier) {
       state.addBarrier(barrier.partitionCount());
       sequencer.barrierApplied(barriers().newest());
-    } else if (entry instanceof ControlEntry.ProducerExpire expire) {
+    } else if (entry instanceof ControlEntry.Clean clean) { state.advanceCleanPoint(clean.point()); cleanPoint = new CleanPointAt(state.cleanPoint(), index, appliedTerm); } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
     sequencer.controlApplied(index, local);
@@ -479,7 +489,7 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
-    extension.restore(state.restore(image));
+    extension.restore(state.restore(image)); cleanPoint = new CleanPointAt(state.cleanPoint(), index, term);
     sequencer.barrierApplied(barriers().newest());
     appliedTerm = term;
     highWatermark = state.nextOffset();
@@ -571,9 +581,12 @@ public final class Partition implements ReplicaStateMachine {
     return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
   }
 
-  /** Returns the first readable offset. */
+  /** Returns the latest clean point, or null until its entry is written locally. Until then, the local log may still hold uncommitted records below the point. */
+public CleanPoint cleanPoint() { CleanPointAt at = cleanPoint; return at.index < log.firstIndex() || log.termAt(at.index) == at.term ? at.point : null; }
+
+/** Returns the first readable offset. */
   public long logStartOffset() {
-    return Math.max(logStartOffset, log.logStartOffset());
+    return Math.max(logStartOffset, log.firstStoredOffset());
   }
 
   /** Returns the offset after the last committed record that this replica has applied. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -72,7 +73,9 @@ final class Sequencer {
   /** Written under the state lock. Read without it to reject batches early. */
   private volatile State state = State.NOT_LEADING;
 
-  Sequencer(
+private volatile boolean keysRequired;
+
+Sequencer(
       PartitionId id,
       PartitionSettings settings,
       PartitionEnvironment environment,
@@ -112,7 +115,7 @@ final class Sequencer {
     // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
     long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
     try {
-      BatchValidator.validate(batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now));
+      BatchValidator.validate(batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now).requireKeys(keysRequired));
       return null;
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());
@@ -134,7 +137,9 @@ final class Sequencer {
     command(entry, true, null, done);
   }
 
-  /**
+  void proposeCleanPoint(CleanPoint point, Consumer<PartitionError> done) { command(ControlBatch.encode(ControlType.CLEAN_POINT, point), false, null, done); }
+
+/**
    * Appends a batch of consumer-group commands (claims and offset commits) to the Raft log.
    *
    * @param outcomes receives each command's outcome before {@code done} is called
@@ -569,7 +574,9 @@ final class Sequencer {
     }
   }
 
-  void setMaxPartitionBytes(long maxBytes) {
+  void requireKeys(boolean required) { keysRequired = required; }
+
+void setMaxPartitionBytes(long maxBytes) {
     synchronized (stateLock) {
       inFlight.setMaxPartitionBytes(maxBytes);
     }

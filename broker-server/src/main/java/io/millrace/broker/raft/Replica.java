@@ -48,7 +48,10 @@ public final class Replica implements RaftGroup {
   /** A disk operation that takes longer than this counts as hung. */
   private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  private final RaftContext context;
+  /** Shorter than the retry delay of a repair, so that a failing one cannot block compaction. */
+private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
+
+private final RaftContext context;
   private final ReplicaSpec spec;
   private final PartitionLog log;
   private final Consumer<String> onFailure;
@@ -63,7 +66,7 @@ public final class Replica implements RaftGroup {
   private StateMachineBridge bridge;
   private PrefixTruncator truncator;
   private volatile int leader;
-  private volatile long leaderTerm;
+  private volatile long leaderTerm; private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
       RaftContext context,
@@ -318,7 +321,7 @@ public final class Replica implements RaftGroup {
 
   private boolean compareLogStart() throws IOException {
     // Read the local offset first, because retention advances the replicated one before it.
-    long offset = log.logStartOffset();
+    long offset = log.firstStoredOffset();
     long first = log.firstIndex();
     if (stateMachine.isValidLogStart(offset)) {
       return true;
@@ -529,7 +532,13 @@ public final class Replica implements RaftGroup {
     return log.pendingIo().longestNanos() > DISK_HUNG_NANOS;
   }
 
-  boolean isLeaderless() {
+  /** Records that another broker has fetched data for a repair. */
+public void markCopied() { copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS; }
+
+/** Returns whether a repair on another broker is copying from this replica. */
+public boolean isBeingCopied() { return System.nanoTime() - copiedUntilNanos < 0; }
+
+boolean isLeaderless() {
     return leader == 0 && !isLeader();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -66,7 +67,7 @@ public final class BrokerStorage {
           SegmentHeader.read(file, name.log(directory));
         }
       }
-    } catch (LogFormatException e) {
+    if (disk.exists(directory.resolve(CompactedFile.NAME))) { new CompactedFile(disk, directory.resolve(CompactedFile.NAME)).close(); } } catch (LogFormatException e) {
       throw new DataDirectoryException(e.getMessage());
     } catch (IOException e) {
       // One unreadable replica must not stop the broker. It reports the error when it starts.

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
@@ -214,7 +215,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()),
         new PartitionFactory(
             new RaftGroupId(id.topicId(), id.partition()),
-            (group, log) -> new Partition(partitionId, settings, environment, group, log),
+            (group, log) -> { var partition = new Partition(partitionId, settings, environment, group, log); TopicEntry current = metadata.state().topic(id.topicId()); partition.requireKeys(current != null && TopicSettingsRules.isCompacted(current.settings())); return partition; },
             leaders,
             serving,
             () -> changed.accept(id.groupName())));
@@ -256,7 +257,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         policy,
         settings.getFsyncIntervalMillis(),
         settings.getSegmentBytes(),
-        settings.getSegmentMillis());
+        TopicSettingsRules.rollMillis(settings));
   }
 
   @Override

@@ -3,6 +3,7 @@ package io.millrace.broker.state;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.state.message.BarrierEntry;
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
 import io.millrace.broker.state.message.LogStartEntry;
@@ -30,7 +31,10 @@ public sealed interface ControlEntry {
   /** Removes the producers whose last batch is older than the given log time. */
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}
 
-  /** Consumer-group commands, to be applied in order. */
+  /** Replaces the clean point, which tells the replicas how far to compact. */
+record Clean(CleanPoint point) implements ControlEntry {}
+
+/** Consumer-group commands, to be applied in order. */
   record Groups(List<GroupCommand> commands) implements ControlEntry {}
 
   /** An entry that the partition passes to its extension. */
@@ -60,9 +64,9 @@ public sealed interface ControlEntry {
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
         case QUEUE -> new Extension(record.value());
-        case CONF, NO_OP -> new Neutral(record.type());
+        case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value())); case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.
-        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, CLEAN_POINT -> throw unknown(record);
+        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA -> throw unknown(record);
       };
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       throw new UnknownControlEntryException("unreadable control entry: " + e.getMessage(), e);

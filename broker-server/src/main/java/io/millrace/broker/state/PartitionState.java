@@ -2,6 +2,7 @@ package io.millrace.broker.state;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.PartitionImage;
 import java.util.ArrayList;
@@ -27,7 +28,7 @@ public final class PartitionState<H> {
   private volatile Barriers barriers = Barriers.NONE;
   private long nextOffset;
   private long logStartOffset;
-  private long logTime;
+  private long logTime; private CleanPoint cleanPoint = CleanPoint.getDefaultInstance();
 
   public PartitionState(ProducerTable<H> producers, ConsumerGroupTable groups) {
     this.producers = producers;
@@ -73,7 +74,13 @@ public final class PartitionState<H> {
     logTime = Math.max(logTime, millis);
   }
 
-  public void advanceLogStart(long offset) {
+  public CleanPoint cleanPoint() { return cleanPoint; }
+
+/** Ignores a point that was derived from an outdated one and would move backwards. */
+public void advanceCleanPoint(CleanPoint point) {
+ if (point.getEndOffset() >= cleanPoint.getEndOffset() && point.getTombstoneHorizon() >= cleanPoint.getTombstoneHorizon()) { cleanPoint = point; } }
+
+public void advanceLogStart(long offset) {
     if (offset > nextOffset) {
       throw new IllegalStateException(
           "log start offset " + offset + " would exceed the high watermark " + nextOffset);
@@ -97,7 +104,7 @@ public final class PartitionState<H> {
 
   /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
   public ByteString toImage(ByteString extension) {
-    return PartitionImage.newBuilder()
+    PartitionImage.Builder image = PartitionImage.newBuilder(); if (cleanPoint.getEndOffset() > 0) { image.setCleanPoint(cleanPoint); } return image
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
         .addAllBarriers(barriers.list())
@@ -131,7 +138,7 @@ public final class PartitionState<H> {
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList());
     logStartOffset = image.getLogStartOffset();
-    logTime = image.getLogTimeMillis();
+    logTime = image.getLogTimeMillis(); cleanPoint = image.getCleanPoint();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
     return image.getExtension();

@@ -32,7 +32,7 @@ public final class TestSlices {
         regions.add(new FileRange(file, ranges[i], ranges[i + 1]));
         bytes += ranges[i + 1];
       }
-      return new FetchSlice(regions, List.of(handle), bytes, 0, 0);
+      return new FetchSlice(regions, List.of(handle), bytes, 0, 0, 0);
     }
 
     /** Returns 0 once every slice is released. */

@@ -29,8 +29,9 @@ public final class BatchValidator {
    *
    * @param maxTimestamp the latest allowed record timestamp, in epoch milliseconds
    * @param maxRecords the maximum number of records in a batch
-   */
-  public record Limits(long maxTimestamp, int maxRecords) {
+   * @param keysRequired whether the topic is compacted
+ */
+ public record Limits(long maxTimestamp, int maxRecords, boolean keysRequired) {
 
     public static final long DAY_MILLIS = 24 * 60 * 60 * 1000L;
 
@@ -38,8 +39,9 @@ public final class BatchValidator {
 
     /** Allows timestamps up to one day ahead of the given time. */
     public static Limits at(long nowMillis) {
-      return new Limits(nowMillis + DAY_MILLIS, DEFAULT_MAX_RECORDS);
-    }
+      return new Limits(nowMillis + DAY_MILLIS, DEFAULT_MAX_RECORDS, false); }
+
+public Limits requireKeys(boolean required) { return new Limits(maxTimestamp, maxRecords, required); }
   }
 
   /**
@@ -71,7 +73,7 @@ public final class BatchValidator {
       maxTimestamp =
           checkRecords(
               header,
-              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES));
+              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES), limits);
     } catch (InvalidBatchException e) {
       throw invalid(e.getMessage());
     } catch (MillraceException e) {
@@ -94,7 +96,7 @@ public final class BatchValidator {
   }
 
   /** Returns the largest timestamp. */
-  private static long checkRecords(BatchHeader header, ByteBuffer records)
+  private static long checkRecords(BatchHeader header, ByteBuffer records, Limits limits)
       throws InvalidBatchException {
     RecordParser in = new RecordParser(records, header, ErrorCode.INVALID_BATCH);
     long maxTimestamp = BatchHeader.NO_TIMESTAMP;
@@ -110,7 +112,7 @@ public final class BatchValidator {
       if (offsetDelta != i) {
         throw in.error("record " + i + " has offset delta " + offsetDelta);
       }
-      in.skipBytes(true); // key
+      int keyBytes = in.skipBytes(true); if (keyBytes < 0 && limits.keysRequired()) { throw invalid("record " + i + " of the batch has no key, which a compacted topic requires"); }
       in.skipBytes(true); // value
       in.skipHeaders();
       in.endRecord();

@@ -29,7 +29,7 @@ public final class BatchWriter {
   private byte[] buf;
   private int end = BatchHeader.SIZE;
   private int recordCount;
-  private long baseTimestamp;
+  private int lastOffsetDelta; private long baseTimestamp = BatchHeader.NO_TIMESTAMP;
   private long maxTimestamp = BatchHeader.NO_TIMESTAMP;
   private boolean built;
 
@@ -55,7 +55,7 @@ public final class BatchWriter {
 
   /** Returns an upper bound on the size of a batch that contains only this record. */
   public static long singleRecordBatchBytes(byte[] key, byte[] value, List<Header> headers) {
-    long body = bodyBytes(Varints.MAX_LONG_BYTES, Varints.size(0), key, value, headers);
+    long body = 1L + Varints.MAX_LONG_BYTES + Varints.size(0) + contentBytes(key, value, headers);
     return BatchHeader.SIZE + Varints.size(body) + body;
   }
 
@@ -68,32 +68,8 @@ public final class BatchWriter {
    */
   public boolean tryAppend(
       long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<Header> headers) {
-    checkOpen();
-    if (timestamp < BatchHeader.NO_TIMESTAMP) {
-      throw new IllegalArgumentException(
-          "record timestamp " + timestamp + " must be -1 (none) or non-negative");
-    }
-    long timestampDelta = recordCount == 0 ? 0 : timestamp - baseTimestamp;
-    long body =
-        bodyBytes(
-            Varints.size(timestampDelta),
-            Varints.size(recordCount),
-            keyOrNull,
-            valueOrNull,
-            headers);
-    long newEnd = end + Varints.size(body) + body;
-    if (recordCount > 0 && (newEnd > maxBytes || recordCount == MAX_RECORDS)) {
-      return false;
-    }
-    if (newEnd > LARGEST_ARRAY) {
-      throw new IllegalArgumentException(
-          "record of " + body + " bytes does not fit into a batch of 2 GiB");
-    }
-    ensureCapacity((int) newEnd);
-    int at = Varints.write(buf, end, (int) body);
-    buf[at++] = 0;
-    at = Varints.write(buf, at, timestampDelta);
-    at = Varints.write(buf, at, recordCount);
+int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull, headers));
+    if (at < 0) { return false; }
     at = writeBytes(at, keyOrNull);
     at = writeBytes(at, valueOrNull);
     at = Varints.write(buf, at, headers.size());
@@ -102,17 +78,53 @@ public final class BatchWriter {
       at = writeString(at, header.key());
       at = writeBytes(at, header.value());
     }
-    if (at != newEnd) {
-      throw new IllegalStateException(
-          "record took " + (at - end) + " bytes, not " + (newEnd - end));
-    }
-    if (recordCount == 0) {
-      baseTimestamp = timestamp;
-    }
-    maxTimestamp = Math.max(maxTimestamp, timestamp);
-    end = at;
-    recordCount++;
+    if (at != end) { throw new IllegalStateException("the record ends at " + at + ", not " + end); }
     return true;
+  }
+
+  /**
+   * Copies the current record of another batch, for compaction. Returns false if the batch is full.
+   *
+   * @param offsetDelta must ascend, but may leave gaps
+   */
+  public boolean tryAppend(RecordCursor record, int offsetDelta) {
+    ByteBuffer content = record.content();
+    int at = beginRecord(record.timestamp(), offsetDelta, content.remaining());
+    if (at >= 0) { content.get(buf, at, content.remaining()); }
+    return at >= 0;
+  }
+
+  /** Returns a batch without records that covers a number of offsets, for compaction. */
+  public static ByteBuffer emptyBatch(int offsets) {
+    BatchWriter writer = new BatchWriter(Compression.NONE, BatchHeader.SIZE);
+    writer.lastOffsetDelta = offsets - 1;
+    return writer.finish(writer.buf, BatchHeader.SIZE, Compression.NONE, BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+  }
+
+  /** Adds a record and returns the position for its key, value and headers, or -1 if it does not fit. */
+  private int beginRecord(long timestamp, int offsetDelta, long contentBytes) {
+    checkOpen();
+    if (timestamp < BatchHeader.NO_TIMESTAMP) {
+      throw new IllegalArgumentException("record timestamp " + timestamp + " must be -1 (none) or non-negative");
+    }
+    long timestampDelta = recordCount == 0 ? 0 : timestamp - baseTimestamp;
+    long body = 1L + Varints.size(timestampDelta) + Varints.size(offsetDelta) + contentBytes;
+    long newEnd = end + Varints.size(body) + body;
+    if (recordCount > 0 && (newEnd > maxBytes || recordCount == MAX_RECORDS)) { return -1; }
+    if (newEnd > LARGEST_ARRAY) {
+      throw new IllegalArgumentException("record of " + body + " bytes does not fit into a batch of 2 GiB");
+    }
+    ensureCapacity((int) newEnd);
+    int at = Varints.write(buf, end, (int) body);
+    buf[at++] = 0;
+    at = Varints.write(buf, at, timestampDelta);
+    at = Varints.write(buf, at, offsetDelta);
+    if (recordCount == 0) { baseTimestamp = timestamp; }
+    maxTimestamp = Math.max(maxTimestamp, timestamp);
+    lastOffsetDelta = offsetDelta;
+    end = (int) newEnd;
+    recordCount++;
+    return at;
   }
 
   public int recordCount() {
@@ -183,7 +195,7 @@ public final class BatchWriter {
     batch.putInt(BatchHeader.PARTITION_LEADER_EPOCH_OFFSET, -1);
     batch.put(BatchHeader.MAGIC_OFFSET, BatchHeader.MAGIC);
     batch.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) codec.id());
-    batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, recordCount - 1);
+    batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, lastOffsetDelta);
     batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, baseTimestamp);
     batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, maxTimestamp);
     batch.putInt(BatchHeader.RECORD_COUNT_OFFSET, recordCount);
@@ -204,13 +216,11 @@ public final class BatchWriter {
     }
   }
 
-  private static long bodyBytes(
-      int timestampDeltaBytes,
-      int offsetDeltaBytes,
+  private static long contentBytes(
       byte[] key,
       byte[] value,
       List<Header> headers) {
-    long bytes = 1L + timestampDeltaBytes + offsetDeltaBytes + fieldBytes(key) + fieldBytes(value);
+    long bytes =  fieldBytes(key) + fieldBytes(value);
     bytes += Varints.size(headers.size());
     for (int i = 0; i < headers.size(); i++) {
       Header header = headers.get(i);

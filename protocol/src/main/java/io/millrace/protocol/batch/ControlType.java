@@ -15,7 +15,8 @@ public enum ControlType {
   /** Advances log time, the replicated clock that drives retention and expiry. */
   TIME(1003),
   LOG_START(1004),
-  CLEAN_POINT(1005),
+  /** Tells all replicas how far to compact. */
+CLEAN_POINT(1005),
   CLAIM(1006),
   COMMIT(1007),
   GROUP_DELETE(1008),

@@ -137,12 +137,13 @@ public final class RecordParser {
     return List.copyOf(headers);
   }
 
-  void skipBytes(boolean nullable) throws InvalidBatchException {
+  /** Returns the length of the skipped field, or -1 for null. */
+int skipBytes(boolean nullable) throws InvalidBatchException {
     int length = readVarint();
     if (length != -1 || !nullable) {
       need(length);
       in.position(in.position() + length);
-    }
+    } return length;
   }
 
   void skipHeaders() throws InvalidBatchException {

@@ -1,5 +1,6 @@
 package io.millrace.tools.log;
 
+import io.millrace.broker.state.message.CleanPoint;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -47,7 +48,7 @@ record ControlContent(String type, Map<String, Object> fields) {
           case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));
           case METADATA -> fields(MetadataCommand.parseFrom(value));
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
-          case CLEAN_POINT, NO_OP -> Map.of();
+          case CLEAN_POINT -> fields(CleanPoint.parseFrom(value)); case NO_OP -> Map.of();
         });
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.tools.log;
 
+import java.nio.ByteBuffer;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.SegmentReader;
@@ -65,8 +66,13 @@ final class DumpPrinter {
   }
 
   void batch(StoredBatch batch, SegmentReader reader) throws IOException {
-    Details details = decode(batch, reader);
-    if (format == Output.Format.json) {
+    print(batch, decode(batch, needsBytes(batch) ? reader.read(batch) : null, reader)); }
+
+void compactedBatch(ByteBuffer bytes, long position) { var batch = new StoredBatch(StoredBatch.Kind.COMPACTED, -1, position, BatchHeader.read(bytes, 0)); print(batch, decode(batch, bytes, null)); }
+
+private boolean needsBytes(StoredBatch batch) { return batch.size() <= MAX_BATCH_BYTES && (batch.header().isControl() || records || annotate); }
+
+private void print(StoredBatch batch, Details details) { if (format == Output.Format.json) {
       json(batch, details);
     } else {
       text(batch, details);
@@ -96,7 +102,7 @@ final class DumpPrinter {
     }
   }
 
-  private Details decode(StoredBatch batch, SegmentReader reader) throws IOException {
+  private Details decode(StoredBatch batch, ByteBuffer bytes, SegmentReader reader) {
     Details details = new Details();
     if (batch.size() > MAX_BATCH_BYTES) {
       details.problem = "too large to decode";
@@ -104,12 +110,12 @@ final class DumpPrinter {
     }
     try {
       if (batch.header().isControl()) {
-        details.control = ControlContent.of(ControlBatch.decode(reader.read(batch)), reader);
+        details.control = ControlContent.of(ControlBatch.decode(bytes), reader);
       } else if (records) {
-        details.records = BatchReader.records(reader.read(batch), MAX_BATCH_BYTES);
+        details.records = BatchReader.records(bytes, MAX_BATCH_BYTES);
       }
       if (annotate) {
-        details.fields = BatchAnnotator.annotate(reader.read(batch), batch.position());
+        details.fields = BatchAnnotator.annotate(bytes, batch.position());
       }
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       details.problem = "cannot decode: " + e.getMessage();

@@ -1,5 +1,6 @@
 package io.millrace.tools.log;
 
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
@@ -15,7 +16,7 @@ import java.util.List;
 /** The kinds of path that the log commands accept. */
 enum PathKind {
   SEGMENT,
-  HARD_STATE,
+  COMPACTED, HARD_STATE,
   REPLICA,
   DATA_DIRECTORY;
 
@@ -28,7 +29,7 @@ enum PathKind {
       if (SegmentName.isLog(path)) {
         return SEGMENT;
       }
-      if (name.equals(HardStateStore.FILE_A) || name.equals(HardStateStore.FILE_B)) {
+      if (name.equals(CompactedFile.NAME)) { return COMPACTED; } if (name.equals(HardStateStore.FILE_A) || name.equals(HardStateStore.FILE_B)) {
         return HARD_STATE;
       }
     } else if (DataDirectory.isFormatted(disk, path) || disk.exists(DataLayout.raft(path))) {
@@ -40,7 +41,7 @@ enum PathKind {
     }
     throw new CommandException(
         path
-            + " is not a segment (*.log), hard state file (votes.a, votes.b), replica directory or data directory");
+            + " is not a segment (*.log), compacted file, hard state file (votes.a, votes.b), replica directory or data directory");
   }
 
   /** Returns whether this is the newest segment in its directory. */

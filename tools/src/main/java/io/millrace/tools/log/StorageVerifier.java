@@ -1,5 +1,8 @@
 package io.millrace.tools.log;
 
+import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.datadir.DataLayout;
@@ -40,8 +43,8 @@ import java.util.Objects;
 final class StorageVerifier {
   private static final int MAX_RETRIES = 3;
 
-  /** The result of one check: the segments in log order, and the problems found. */
-  record Report(List<SegmentReport> segments, List<LogProblem> problems) {
+  /** The result of one check: the segments in log order, the intact compacted files, and the problems found. */
+  record Report(List<SegmentReport> segments, Map<Path, CompactedInfo> compacted, List<LogProblem> problems) {
 
     boolean hasErrors() {
       return problems.stream().anyMatch(LogProblem::isError);
@@ -91,7 +94,10 @@ final class StorageVerifier {
         });
   }
 
-  /** Verifies the directory of one replica. */
+  /** Verifies one compacted file. */
+Report verifyCompacted(Path file) throws IOException { return withRetries(() -> checkCompacted(file)); }
+
+/** Verifies the directory of one replica. */
   Report verifyReplica(Path directory) throws IOException {
     return withRetries(() -> checkReplica(directory));
   }
@@ -124,7 +130,7 @@ final class StorageVerifier {
   private Report withRetries(Step check) throws IOException {
     intact.clear();
     for (int retries = 0; ; retries++) {
-      report = new Report(new ArrayList<>(), new ArrayList<>());
+      report = new Report(new ArrayList<>(), new HashMap<>(), new ArrayList<>());
       check.run();
       if (report.problems.isEmpty() || retries == MAX_RETRIES) {
         return report;
@@ -157,7 +163,22 @@ final class StorageVerifier {
       }
     }
     checkCheckpoints(directory, checkpoints);
-  }
+Path compacted = directory.resolve(CompactedFile.NAME);
+if (disk.exists(compacted)) { checkCompacted(compacted); } else if (!names.isEmpty() && !checkpoints.isEmpty() && needsCompacted(names.get(0), checkpoints.get(0))) { corruption(compacted, "the file is missing"); } }
+
+/** Returns whether compaction, rather than retention, has removed earlier segments. */
+private static boolean needsCompacted(SegmentName first, Checkpoint checkpoint) throws IOException {
+ if (first.baseOffset() == 0) { return false; }
+ PartitionImage image = PartitionImage.parseFrom(checkpoint.getState());
+ return image.hasCleanPoint() && image.getLogStartOffset() < first.baseOffset(); }
+
+private void checkCompacted(Path path) throws IOException {
+ try (var file = new CompactedFile(disk, path)) {
+  file.scan(0, (batch, position) -> { throttler.beforeRead(batch.remaining()); return true; });
+  if (identity() != null && !file.belongsTo(identity())) { corruption(path, "the file belongs to another partition"); }
+  report.compacted.put(path, file.info());
+ } catch (CompactedFile.CorruptException e) { corruption(path, e.getMessage());
+ } catch (LogFormatException e) { add(LogProblem.Severity.NEWER_FORMAT, path, e.getMessage()); } }
 
   private void addSegment(Path log, boolean newest) throws IOException {
     SegmentReport segment;

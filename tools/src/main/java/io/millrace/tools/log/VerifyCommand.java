@@ -1,5 +1,7 @@
 package io.millrace.tools.log;
 
+import java.util.TreeMap;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -45,7 +47,7 @@ final class VerifyCommand implements Callable<Integer> {
   private final Disk disk = LocalDisk.readOnly();
   private final List<SegmentReport> segments = new ArrayList<>();
   private final List<LogProblem> problems = new ArrayList<>();
-  private long bytesRead;
+  private final Map<Path, CompactedInfo> compacted = new TreeMap<>(); private long bytesRead;
 
   @Mixin private LogLocation location;
 
@@ -71,7 +73,7 @@ final class VerifyCommand implements Callable<Integer> {
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> add(verifier.verifySegment(path));
-        case REPLICA -> add(verifier.verifyReplica(path));
+        case COMPACTED -> add(verifier.verifyCompacted(path)); case REPLICA -> add(verifier.verifyReplica(path));
         case HARD_STATE -> add(verifier.verifyHardState(path.toAbsolutePath().getParent()));
         case DATA_DIRECTORY -> verifyDataDirectory(verifier, path, progress);
       }
@@ -103,7 +105,7 @@ final class VerifyCommand implements Callable<Integer> {
 
   private void add(StorageVerifier.Report report) {
     segments.addAll(report.segments());
-    problems.addAll(report.problems());
+    compacted.putAll(report.compacted()); problems.addAll(report.problems());
   }
 
   private Throttler throttler(Progress progress) {
@@ -125,7 +127,7 @@ final class VerifyCommand implements Callable<Integer> {
     }
     var fields = new LinkedHashMap<String, Object>();
     fields.put("segments", segmentRows());
-    fields.put("problems", problemRows);
+    if (!compacted.isEmpty()) { fields.put("compacted", compactedRows()); } fields.put("problems", problemRows);
     fields.put("path", path.toString());
     fields.put(
         "logs", segments.stream().map(segment -> segment.log().getParent()).distinct().count());
@@ -159,7 +161,10 @@ final class VerifyCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static String state(SegmentReport segment) {
+  private Output.Rows compactedRows() { var rows = new Output.Rows(List.of("file", "bytes", "offsets", "records"));
+compacted.forEach((file, info) -> rows.add(file.toString(), info.getBytes(), range(info.getStartOffset(), info.getEndOffset()), info.getRecords())); return rows; }
+
+private static String state(SegmentReport segment) {
     if (!segment.corrupt().isEmpty()) {
       return segment.hasTornTail() ? "torn tail" : "corrupt";
     }

@@ -1,5 +1,7 @@
 package io.millrace.tools.partition;
 
+import io.millrace.protocol.message.CompactedInfo;
+import java.util.HashMap;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
@@ -22,7 +24,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
-/** Compares the index, term and checksum of every entry that all replicas have applied. */
+/** Compares the index, term and checksum of every entry that all replicas have applied, and their compacted records. */
 public final class ReplicaVerifier {
 
   /** Ranges per comparison. A mismatching range is subdivided again. */
@@ -30,10 +32,12 @@ public final class ReplicaVerifier {
 
   private static final Duration DIGEST_TIMEOUT = Duration.ofSeconds(60);
 
-  /** The result for one partition. An empty problem means that the replicas are equal. */
+  private static final String DIFFER = "differ: ";
+
+/** The result for one partition. An empty problem means that the replicas are equal. */
   public record Verdict(List<Integer> brokers, DigestComparison compared, String problem) {
     public boolean hasDiverged() {
-      return compared != null && compared.mismatch() != null;
+      return problem.startsWith(DIFFER);
     }
 
     public boolean isEqual() {
@@ -105,7 +109,7 @@ public final class ReplicaVerifier {
               ? nothingCompared(replicas)
               : compared.mismatch() == null
                   ? ""
-                  : "differ: " + narrowed(brokers, group, compared.mismatch());
+                  : DIFFER + narrowed(brokers, group, compared.mismatch()); if (found.isEmpty()) { found = compareCompacted(replicas); }
       return new Verdict(
           brokers, compared, found + (found.isEmpty() || problem.isEmpty() ? "" : "; ") + problem);
     } catch (MillraceException e) {
@@ -143,7 +147,24 @@ public final class ReplicaVerifier {
             + begin;
   }
 
-  private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
+  /** Compares the files that have reached the same point. Returns an empty string if they match. */
+private String compareCompacted(Map<Integer, ReplicaStatus> replicas) throws InterruptedException {
+ var firstByBounds = new HashMap<List<Long>, Integer>();
+ for (int broker : replicas.keySet()) {
+  CompactedInfo file = replicas.get(broker).getCompacted();
+  if (file.getBytes() > 0) { readCompacted(broker, replicas.get(broker).getGroup()); }
+  Integer other = firstByBounds.putIfAbsent(List.of(file.getStartOffset(), file.getEndOffset(), file.getTombstoneHorizon()), broker);
+  if (other != null && replicas.get(other).getCompacted().getDigest() != file.getDigest()) { return DIFFER + "the compacted records of brokers " + other + " and " + broker; }
+ } return ""; }
+
+/** Has a broker verify the checksums of its compacted file. */
+private void readCompacted(int broker, String group) throws InterruptedException {
+ long offset = 0;
+ while (offset >= 0) {
+  var request = PartitionDigestsRequest.newBuilder().setGroup(group).setCompactedOffset(offset).build();
+  offset = Calls.await(ClusterOperations.of(admin).digests(broker, request), DIGEST_TIMEOUT).getNextCompactedOffset(); } }
+
+private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
     return broker == null
         ? null
         : broker.getReplicasList().stream()

@@ -52,7 +52,7 @@ final class InputOptions {
   @Option(
       names = "--null",
       paramLabel = "TEXT",
-      description = "Send a key or value that equals this text as null.")
+      description = "Send a key or value that equals this text as null, as in a tombstone.")
   private String nullMarker;
 
   @Option(names = "--header", paramLabel = "KEY=VALUE", description = "Add a header (repeatable).")

@@ -1,5 +1,6 @@
 package io.millrace.tools.topic;
 
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
@@ -76,7 +77,7 @@ final class SizesCommand implements Callable<Integer> {
       } else {
         fields.put("topic", topic);
         fields.put("replicas", replicaRows(held, topic, directories));
-        if (segments) {
+        if (of(held, topic).stream().anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) { fields.put("compacted", compactedRows(held, topic)); } if (segments) {
           fields.put("segments", segmentRows(held, topic));
         }
       }
@@ -182,7 +183,10 @@ final class SizesCommand implements Callable<Integer> {
     return rows;
   }
 
-  static Rows segmentRows(List<BrokerReplica> held, String topic) {
+  private static Rows compactedRows(List<BrokerReplica> held, String topic) { var rows = new Rows(List.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes"));
+for (BrokerReplica each : of(held, topic)) { CompactedInfo file = each.status().getCompacted(); rows.add(each.status().getPartition(), each.broker(), file.getEndOffset(), file.getRecords(), file.getTombstones(), file.getBytes()); } return rows; }
+
+static Rows segmentRows(List<BrokerReplica> held, String topic) {
     var rows =
         new Rows(
             List.of(

@@ -138,7 +138,7 @@ public final class WhereCommand implements Callable<Integer> {
     }
   }
 
-  /** Reads the record, or returns null if retention has just deleted it. */
+  /** Reads the record, or returns null if compaction or retention has removed it. */
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
     try (var scanner = RecordScanner.at(client, location.topicPartition(), location.offset())) {

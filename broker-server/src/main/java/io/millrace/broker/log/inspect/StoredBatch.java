@@ -5,7 +5,7 @@ import io.millrace.protocol.batch.BatchHeader;
 /**
  * A batch and its location in a segment file.
  *
- * @param index the Raft index, or -1 for the segment header and footer
+ * @param index the Raft index, or -1 unless the batch is an entry
  */
 public record StoredBatch(Kind kind, long index, long position, BatchHeader header) {
 
@@ -13,8 +13,9 @@ public record StoredBatch(Kind kind, long index, long position, BatchHeader head
   public enum Kind {
     HEADER,
     ENTRY,
-    FOOTER
-  }
+    FOOTER,
+/** A batch of a compacted file, which is not a Raft entry. */
+COMPACTED }
 
   public int term() {
     return header.partitionLeaderEpoch();

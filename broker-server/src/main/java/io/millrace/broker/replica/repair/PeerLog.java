@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.protocol.message.ReplicaStateResponse;
@@ -35,7 +36,7 @@ record PeerLog(
     EpochTable terms,
     List<Gap> corrupt,
     boolean joining,
-    long logEndOffset) {
+    long logEndOffset, CompactedInfo compacted) {
 
   PeerLog {
     corrupt = List.copyOf(corrupt);
@@ -66,7 +67,7 @@ record PeerLog(
                         range.getNextOffset()))
             .toList(),
         response.getJoins(),
-        response.getLogEndOffset());
+        response.getLogEndOffset(), response.getCompacted());
   }
 
   /**
@@ -78,7 +79,10 @@ record PeerLog(
         && corrupt.stream().noneMatch(gap -> gap.firstIndex() < next && first < gap.nextIndex());
   }
 
-  /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
+  /** Returns whether the peer has a compacted file that a log starting at this offset continues. */
+boolean hasCompactedBefore(long offset) { return compacted.getStartOffset() < offset && offset <= compacted.getEndOffset(); }
+
+/** Returns whether this log is more up to date than another (Raft section 5.4.1). */
   boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
     return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;
   }

@@ -82,7 +82,7 @@ final class RangeRepair {
     }
     Set<Integer> brokers = target.otherBrokers();
     List<PeerLog> peers = target.queryPeers(brokers);
-    Plan segment = inspect(peers);
+    if (isCompactedOnPeer(peers)) { close(); target.saveHealth(StoredHealth.STORED_SUSPECT, state.reason()); return Outcome.CONTINUE; } Plan segment = inspect(peers);
     if (segment == null) {
       return unrepairable("the segment of entry " + corruptIndex + " has no header", null, peers);
     }
@@ -118,7 +118,11 @@ final class RangeRepair {
     return unrepairable(reason, segment, peers);
   }
 
-  /** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
+  /** Returns whether only records before the first segment are missing, and a resync can copy them as a compacted file. */
+private boolean isCompactedOnPeer(List<PeerLog> peers) {
+ return corruptLog != null && corruptIndex < corruptLog.firstIndex() && peers.stream().anyMatch(peer -> peer.hasCompactedBefore(corruptLog.logStartOffset())); }
+
+/** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
   private Plan inspect(List<PeerLog> peers) throws IOException {
     Plan segment = segments.plan(corruptIndex);
     if (segment == null) {
@@ -248,7 +252,7 @@ final class RangeRepair {
 
   /**
    * Returns whether the state machine can be restored from the entries before the lost range. That
-   * requires a log that starts at index 1, or a checkpoint before the range.
+   * requires a log that starts at index 1, or a checkpoint before the range. The log also cannot end inside the compacted file.
    */
   private boolean isPrefixUsable(Gap lost) throws IOException {
     if (lost == null) {
@@ -256,7 +260,7 @@ final class RangeRepair {
     }
     long first = segments.segments().get(0);
     List<Checkpoint> checkpoints = target.checkpoints().checkpoints();
-    return lost.firstIndex() > first
+    return lost.firstIndex() > first && lost.firstOffset() >= target.compactedEnd()
         && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
   }
 
@@ -332,7 +336,7 @@ final class RangeRepair {
 
   /** Returns where the log started, including segments that are missing. */
   private SegmentName originalStart(Gap lost) throws IOException {
-    SegmentName first = target.salvage.segments().get(0);
+    SegmentName first = target.salvage.segments().get(0); if (target.compactedEnd() > 0) { return new SegmentName(0, first.firstIndex()); }
     return lost != null && lost.firstIndex() < first.firstIndex()
         ? new SegmentName(lost.firstOffset(), lost.firstIndex())
         : first;

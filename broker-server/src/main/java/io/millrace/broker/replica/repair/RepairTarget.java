@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import java.nio.file.NoSuchFileException;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -84,7 +86,11 @@ final class RepairTarget {
     return CheckpointStore.open(context.disk(), spec.directory());
   }
 
-  /** Returns the log, or null if it is closed. */
+  /** Returns the end offset of the stored compacted file, or 0 if no readable one exists. */
+long compactedEnd() throws IOException {
+ try (var file = new CompactedFile(context.disk(), spec.directory().resolve(CompactedFile.NAME))) { return file.info().getEndOffset(); } catch (NoSuchFileException | CompactedFile.CorruptException e) { return 0; } }
+
+/** Returns the log, or null if it is closed. */
   PartitionLog log() {
     return log;
   }
@@ -200,13 +206,7 @@ final class RepairTarget {
             .setLeaderTerm(source.leader() ? source.term() : 0)
             .setMaxBytes(FETCH_BYTES)
             .build();
-    RepairPeers.Entries response = peers.fetch(source.broker(), request);
-    if (response.changed()) {
-      throw new SourceChangedException(source, "its log or leadership has changed");
-    }
-    ByteBuffer bytes = response.batches();
-    copiedBytes.addAndGet(bytes.remaining());
-    throttle(bytes.remaining());
+    RepairPeers.Entries response = send(source, request); ByteBuffer bytes = response.batches();
 
     List<BatchEntry> entries = new ArrayList<>();
     long offset = baseOffset;
@@ -235,7 +235,16 @@ final class RepairTarget {
     return entries;
   }
 
-  /** Returns the next batch's base offset. Control batches consume no offsets. */
+  /** Fetches a part of the source's compacted file; see {@link CompactedTransfer}. */
+ByteBuffer fetchCompacted(PeerLog source, long offset) throws IOException, InterruptedException {
+ ReplicaFetchRequest request = ReplicaFetchRequest.newBuilder().setGroup(spec.name()).setCompacted(source.compacted()).setCompactedOffset(offset).build();
+ return send(source, request).batches(); }
+
+private RepairPeers.Entries send(PeerLog source, ReplicaFetchRequest request) throws IOException, InterruptedException {
+ RepairPeers.Entries response = peers.fetch(source.broker(), request); if (response.changed()) { throw new SourceChangedException(source, "its log or leadership has changed"); }
+ copiedBytes.addAndGet(response.batches().remaining()); throttle(response.batches().remaining()); return response; }
+
+/** Returns the next batch's base offset. Control batches consume no offsets. */
   static long offsetAfter(ByteBuffer batch) {
     return BatchHeader.isControl(batch, 0)
         ? BatchHeader.baseOffset(batch, 0)

@@ -1,5 +1,8 @@
 package io.millrace.broker.replica.repair;
 
+import java.util.Objects;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.repair.CorruptLog;
@@ -57,6 +60,7 @@ public final class ReplicaSource {
    * @param leaderTerm the term in which the replica is the confirmed leader, or 0
    * @param lastIndex index of the last entry; on a leader, including entries not yet written
    * @param onFailure called when an entry cannot be read
+   * @param onFetch called when a peer fetches data
    */
   public record Source(
       String replica,
@@ -69,7 +73,7 @@ public final class ReplicaSource {
       long term,
       long leaderTerm,
       long lastIndex,
-      Consumer<Exception> onFailure) {
+      Consumer<Exception> onFailure, Runnable onFetch) {
 
     /** Describes a replica that participates in Raft. */
     public static Source ofRunning(Replica replica) {
@@ -86,7 +90,7 @@ public final class ReplicaSource {
           replica.term(),
           leaderTerm,
           leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(),
-          replica::storageFailed);
+          replica::storageFailed, replica::markCopied);
     }
 
     /** Describes a replica that is being repaired. */
@@ -102,7 +106,7 @@ public final class ReplicaSource {
           state.term(),
           0,
           log.lastIndex(),
-          e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e));
+          e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e), () -> {});
     }
   }
 
@@ -169,7 +173,8 @@ public final class ReplicaSource {
     if (log instanceof CorruptLog corrupt) {
       corrupt.gaps().forEach(gap -> state.addCorrupt(toRange(gap)));
     }
-    return state.build();
+    // Read this after the first offset, so that the file reaches that offset.
+if (log instanceof PartitionLog open) { state.setCompacted(open.compacted().info()); } return state.build();
   }
 
   /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
@@ -178,7 +183,7 @@ public final class ReplicaSource {
     if (source == null) {
       return null;
     }
-    ReadableLog log = source.log();
+    source.onFetch().run(); if (request.hasCompacted()) { return compactedPart(source, request); } ReadableLog log = source.log();
     long from = request.getFromIndex();
     boolean continues =
         request.getPreviousTerm() == 0
@@ -206,7 +211,17 @@ public final class ReplicaSource {
     return new Entries(false, batches);
   }
 
-  /** Computes digests of the requested entry ranges. */
+  private static Entries compactedPart(Source source, ReplicaFetchRequest request) throws IOException {
+  if (!(source.log() instanceof PartitionLog log)) { return Entries.CHANGED; }
+  try {
+    return Objects.requireNonNullElse(log.compacted().read(file -> CompactedTransfer.serve(file, request)), Entries.CHANGED);
+  } catch (CorruptLogException e) {
+    source.onFailure().accept(e);
+    throw e;
+  }
+}
+
+/** Computes digests of the requested entry ranges. */
   public PartitionDigestsResponse digests(PartitionDigestsRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {

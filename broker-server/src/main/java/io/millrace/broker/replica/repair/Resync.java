@@ -1,5 +1,8 @@
 package io.millrace.broker.replica.repair;
 
+import java.util.Optional;
+import java.util.stream.Stream;
+import java.util.function.Predicate;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
@@ -22,8 +25,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The repair strategy for a log that may lack acknowledged entries: keep the prefix that matches a
- * source chosen by {@link ResyncPlanner}, then copy the rest of the source's log and its
- * checkpoint.
+ * source chosen by {@link ResyncPlanner}, then copy the rest of the source's log, its compacted file and its checkpoint.
  *
  * <p>Entries are appended normally, so an interrupted resync leaves a valid log to resume from.
  */
@@ -96,7 +98,7 @@ final class Resync {
     }
     if (source != null) {
       removeDivergentEntries(local, source);
-      copyEntries(source, source.lastIndex());
+      copyEntries(source, source.lastIndex()); } copyCompacted(source, peers); if (source != null) {
       copyCheckpoint(source);
     }
     return state.lossPermitted() ? acceptLocalLog() : Outcome.DONE;
@@ -105,7 +107,7 @@ final class Resync {
   /** Accepts the loss of all entries before and after the local log. */
   Outcome acceptLocalLog() throws IOException {
     target.checkpoints().quarantineAbove(target.log().lastIndex());
-    target.salvage.acceptLossBefore(target.log().firstIndex());
+    if (target.log().firstStoredOffset() == target.log().logStartOffset()) { target.salvage.acceptLossBefore(target.log().firstIndex()); }
     return Outcome.DONE;
   }
 
@@ -197,7 +199,18 @@ final class Resync {
     throw new SourceChangedException(source, "it has not written entry " + (last + 1));
   }
 
-  /** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
+  /** Copies a compacted file unless the local one reaches the first segment. The source's is preferred, but any peer whose log is a prefix of the local log has compacted the same records. */
+private void copyCompacted(PeerLog source, List<PeerLog> peers) throws IOException, InterruptedException {
+  PartitionLog log = target.log();
+  long start = log.logStartOffset();
+  if (log.compacted().info().getEndOffset() >= start) { return; }
+  long lastTerm = ReplicaSource.lastTerm(target.context.disk(), log);
+  Predicate<PeerLog> isPrefix = peer -> peer.lastTerm() == (peer.lastIndex() == log.lastIndex() ? lastTerm : log.termAt(peer.lastIndex()));
+  Optional<PeerLog> donor = Stream.concat(Stream.ofNullable(source), peers.stream().filter(isPrefix)).filter(peer -> peer.hasCompactedBefore(start)).findFirst();
+  if (donor.isPresent()) { CompactedTransfer.copy(donor.get(), target); }
+}
+
+/** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();
     Checkpoint checkpoint = target.fetchCheckpoint(source);

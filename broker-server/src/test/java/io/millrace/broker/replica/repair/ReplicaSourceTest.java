@@ -43,7 +43,7 @@ class ReplicaSourceTest {
               disk,
               group ->
                   new ReplicaSource.Source(
-                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}));
+                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}, () -> {}));
       assertThat(source.state("g").getLeads()).isFalse();
       assertThat(source.state("g").getVotes()).isTrue();
 
@@ -92,7 +92,7 @@ class ReplicaSourceTest {
               disk,
               group ->
                   new ReplicaSource.Source(
-                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}));
+                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}, () -> {}));
       ByteArrayOutputStream parts = new ByteArrayOutputStream();
       long index = 0;
       long readsOfTheFirst = 0;

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.protocol.message.CompactedInfo;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.segment.EpochTable;
@@ -39,7 +40,7 @@ class ResyncPlannerTest {
         terms,
         List.of(),
         false,
-        0);
+        0, CompactedInfo.getDefaultInstance());
   }
 
   private static ResyncPlanner.Choice choose(
@@ -62,7 +63,7 @@ class ResyncPlannerTest {
         EpochTable.of(new long[0], new long[0]),
         List.of(),
         false,
-        0);
+        0, CompactedInfo.getDefaultInstance());
   }
 
   @Example
@@ -236,7 +237,7 @@ class ResyncPlannerTest {
             table(its, sourceFirst),
             List.of(),
             false,
-            0);
+            0, CompactedInfo.getDefaultInstance());
 
     long keep = ResyncPlanner.lastCommonIndex(local, source);
     long first = Math.max(ownFirst, sourceFirst);

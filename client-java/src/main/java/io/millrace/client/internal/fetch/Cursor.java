@@ -37,6 +37,9 @@ final class Cursor {
     /** The undelivered records, or null before decoding. Used only by the collecting thread. */
     ArrayDeque<RecordView> records;
 
+/** The number of undelivered records. Before decoding, it is an upper bound. */
+private long remaining;
+
     Batch(ByteBuffer bytes) {
       this.bytes = bytes;
       this.baseOffset = BatchHeader.baseOffset(bytes, 0);
@@ -106,7 +109,10 @@ final class Cursor {
   int unreadableAttempts;
   long recordsLost;
 
-  private boolean awaitingMetadata;
+  /** Counted separately from the offsets, which have gaps after compaction. */
+private long bufferedRecords;
+
+private boolean awaitingMetadata;
   private long trimmedBelow;
 
   Cursor(TopicPartition partition) {
@@ -146,7 +152,7 @@ final class Cursor {
   void discardBuffer() {
     generation++;
     batches.clear();
-    bufferedBytes = 0;
+    bufferedBytes = 0; bufferedRecords = 0;
     fetchOffset = position;
     lastFetchedTerm = 0;
     fetch = null;
@@ -156,9 +162,13 @@ final class Cursor {
   void add(Batch batch) {
     batches.addLast(batch);
     bufferedBytes += batch.bytes.remaining();
-    fetchOffset = batch.nextOffset;
-    lastFetchedTerm = BatchHeader.partitionLeaderEpoch(batch.bytes, 0);
-  }
+    long records = Integer.toUnsignedLong(BatchHeader.recordCount(batch.bytes, 0)); // Unverified.
+setRemaining(batch, Math.min(records, batch.nextOffset - fetchOffset)); fetchOffset = batch.nextOffset;
+    // Compacted batches have no term.
+lastFetchedTerm = Math.max(0, BatchHeader.partitionLeaderEpoch(batch.bytes, 0)); }
+
+/** Updates the number of undelivered records in a buffered batch. */
+void setRemaining(Batch batch, long records) { bufferedRecords += records - batch.remaining; batch.remaining = records; }
 
   /** Drops the newest batches until at most {@code maxBytes} remain. They are fetched again. */
   void trimBuffer(long maxBytes) {
@@ -166,7 +176,7 @@ final class Cursor {
       return;
     }
     trimmedBelow = Math.max(trimmedBelow, fetchOffset);
-    while (bufferedBytes > maxBytes) {
+    while (bufferedBytes > maxBytes) { setRemaining(batches.getLast(), 0);
       bufferedBytes -= batches.removeLast().bytes.remaining();
     }
     // lastFetchedTerm stays valid, because it is an upper bound for every earlier offset.
@@ -182,7 +192,7 @@ final class Cursor {
 
   /** Returns the number of records that are buffered or unacknowledged. */
   long inFlight() {
-    return fetchOffset - position + unacknowledged;
+    return bufferedRecords + unacknowledged;
   }
 
   /** Returns how much credit the partition could use now. */
@@ -272,7 +282,7 @@ final class Cursor {
     } else if (paused) {
       return "paused";
     } else if (!batches.isEmpty()) {
-      return (fetchOffset - position) + " records buffered";
+      return bufferedRecords + " records buffered";
     } else if (fetch != null) {
       long millis = TimeUnit.NANOSECONDS.toMillis(now - fetch.sentNanos());
       return "fetching from broker " + fetch.broker() + " for " + millis + " ms";

@@ -92,7 +92,7 @@ final class FetchCollector {
     credit.charge(cursor, out.size() - sizeBefore);
     cursor.lastDeliveryTurn = state.nextTurn();
     cursor.paused |= pause;
-    if (batch.records.isEmpty()) {
+    cursor.setRemaining(batch, batch.records.size()); if (batch.records.isEmpty()) {
       cursor.position = batch.nextOffset;
       cursor.bufferedBytes -= cursor.batches.removeFirst().bytes.remaining();
     } else {
