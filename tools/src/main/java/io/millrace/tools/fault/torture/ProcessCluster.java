@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Set;
 
 /** Broker processes on real disks. Closing the cluster kills them. */
-record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress)
+record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress, boolean kafka)
     implements TestCluster, AutoCloseable {
 
   /** The faults that need a simulated disk. */
@@ -23,6 +23,11 @@ record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress)
   @Override
   public List<String> addresses() {
     return local.file().addresses();
+  }
+
+  @Override
+  public String kafkaBootstrap() {
+    return kafka ? local.file().kafkaBootstrap() : null;
   }
 
   @Override

@@ -20,6 +20,11 @@ public interface TestCluster {
   /** Returns the addresses of brokers 1 to n. */
   List<String> addresses();
 
+  /** Returns the addresses for the Kafka workload, or null to run without it. */
+  default String kafkaBootstrap() {
+    return null;
+  }
+
   /** Starts stopped brokers, without waiting for them to join the cluster. */
   void start(List<Integer> brokers) throws IOException, InterruptedException;
 

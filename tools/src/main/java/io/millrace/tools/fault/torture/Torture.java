@@ -97,7 +97,11 @@ public final class Torture {
 
   private void startWorkloads(Random seeds, double rate) throws InterruptedException {
     int brokers = cluster.addresses().size();
-    for (TortureWorkload.Factory factory : WORKLOADS) {
+    List<TortureWorkload.Factory> factories = new ArrayList<>(WORKLOADS);
+    if (cluster.kafkaBootstrap() != null) {
+      factories.add(context -> new KafkaWorkload(context, cluster.kafkaBootstrap()));
+    }
+    for (TortureWorkload.Factory factory : factories) {
       var random = new Random(seeds.nextLong());
       TortureWorkload workload =
           factory.create(

@@ -73,6 +73,9 @@ public final class TortureCommand implements Callable<Integer> {
       description = "First of the brokers' ports. Default: ${DEFAULT-VALUE}")
   private int basePort = 19_851;
 
+  @Option(names = "--kafka", description = "Also run producers and a group of Kafka's Java client.")
+  private boolean kafka;
+
   private final CommandContext context;
   private volatile boolean signalled;
   private Stopwatch elapsed;
@@ -129,7 +132,7 @@ public final class TortureCommand implements Callable<Integer> {
     var settings = new LocalCluster.Settings(brokers, basePort, null, "256m", true);
     context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
     try (var cluster =
-        new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress)) {
+        new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress, kafka)) {
       // The brokers restart too often to benefit from the optimizing compiler.
       cluster.local().up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =

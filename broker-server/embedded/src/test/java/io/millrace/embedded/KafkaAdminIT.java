@@ -1,0 +1,201 @@
+package io.millrace.embedded;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Future;
+import java.util.stream.Collectors;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
+import org.apache.kafka.clients.admin.ConfigEntry;
+import org.apache.kafka.clients.admin.CreateTopicsOptions;
+import org.apache.kafka.clients.admin.NewPartitions;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.common.TopicCollection;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.acl.AclBindingFilter;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.InvalidConfigurationException;
+import org.apache.kafka.common.errors.InvalidPartitionsException;
+import org.apache.kafka.common.errors.InvalidReplicaAssignmentException;
+import org.apache.kafka.common.errors.InvalidReplicationFactorException;
+import org.apache.kafka.common.errors.InvalidTopicException;
+import org.apache.kafka.common.errors.TopicExistsException;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
+import org.apache.kafka.common.errors.UnsupportedVersionException;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Apache Kafka's admin client against one broker, whose metadata is never stale. */
+@Timeout(120)
+class KafkaAdminIT {
+
+  private static EmbeddedCluster cluster;
+  private static Admin admin;
+
+  @BeforeAll
+  static void start() throws IOException {
+    cluster = EmbeddedCluster.builder().brokers(1).kafka().start();
+    admin = Admin.create(Map.of("bootstrap.servers", cluster.kafkaBootstrapServers()));
+  }
+
+  @AfterAll
+  static void stop() throws IOException {
+    admin.close();
+    cluster.close();
+  }
+
+  @Test
+  void createsGrowsAndDeletesTopic() throws Exception {
+    admin
+        .createTopics(List.of(topic("life")), new CreateTopicsOptions().validateOnly(true))
+        .all()
+        .get();
+    Uuid id = admin.createTopics(List.of(topic("life"))).topicId("life").get();
+    assertFails(create(topic("life")), TopicExistsException.class);
+
+    grow("life", 3).get();
+    assertFails(grow("life", 3), InvalidPartitionsException.class);
+    assertFails(grow("life", 2), InvalidPartitionsException.class);
+    var byId = TopicCollection.ofTopicIds(List.of(id));
+    assertThat(admin.describeTopics(byId).allTopicIds().get().get(id).partitions()).hasSize(3);
+
+    admin.deleteTopics(byId).all().get();
+    assertFails(
+        admin.describeTopics(List.of("life")).allTopicNames(),
+        UnknownTopicOrPartitionException.class);
+    assertFails(admin.deleteTopics(List.of("life")).all(), UnknownTopicOrPartitionException.class);
+  }
+
+  @Test
+  void storesConfigsAsNativeSettings() throws Exception {
+    var configs =
+        Map.of(
+            "cleanup.policy",
+            "compact,delete",
+            "retention.ms",
+            "60000",
+            "retention.bytes",
+            "9000000",
+            "segment.ms",
+            "2000",
+            "segment.bytes",
+            "2000000",
+            "delete.retention.ms",
+            "5",
+            "min.compaction.lag.ms",
+            "6",
+            "max.compaction.lag.ms",
+            "7",
+            "max.message.bytes",
+            "4096",
+            "flush.ms",
+            "50");
+    create(topic("configured").configs(configs)).get();
+
+    assertThat(overrides("configured")).containsAllEntriesOf(configs);
+    var settings = cluster.broker(1).metadata().state().topic("configured").settings();
+    assertThat(settings.getRetentionMillis()).isEqualTo(60_000);
+    assertThat(settings.getFsync().name()).isEqualTo("FSYNC_INTERVAL");
+  }
+
+  @Test
+  void altersConfigs() throws Exception {
+    create(topic("altered")).get();
+    assertThat(overrides("altered")).isEmpty();
+
+    alter(OpType.SET, "retention.ms", "50000").get();
+    alter(OpType.APPEND, "cleanup.policy", "compact").get();
+    assertFails(
+        alter(OpType.SET, "flush.messages", "" + Long.MAX_VALUE),
+        InvalidConfigurationException.class);
+    assertThat(overrides("altered"))
+        .isEqualTo(
+            Map.of(
+                "cleanup.policy", "compact,delete", "retention.ms", "50000", "segment.ms", "5000"));
+
+    alter(OpType.SUBTRACT, "cleanup.policy", "delete").get();
+    alter(OpType.DELETE, "segment.ms", null).get();
+    assertThat(overrides("altered")).isEqualTo(Map.of("cleanup.policy", "compact"));
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "message.timestamp.type, LogAppendTime",
+    "compression.type, zstd",
+    "unclean.leader.election.enable, true",
+    "min.insync.replicas, 2",
+    "remote.storage.enable, true",
+    "cleanup.policy, shred",
+    "retention.ms, 0",
+    "retention.ms, soon",
+    "segment.bytes, 17",
+    "max.message.bytes, 4294971392"
+  })
+  void rejectsConfigThatItWouldNotHonor(String name, String value) throws Exception {
+    assertThatThrownBy(create(topic("rejected").configs(Map.of(name, value)))::get)
+        .hasCauseInstanceOf(InvalidConfigurationException.class)
+        .hasMessageContaining(value);
+    assertThat(admin.listTopics().names().get()).doesNotContain("rejected");
+  }
+
+  @Test
+  void rejectsInvalidTopicsAndUnsupportedApis() {
+    assertFails(create(topic("a b")), InvalidTopicException.class);
+    assertFails(create(new NewTopic("t", 0, (short) 1)), InvalidPartitionsException.class);
+    assertFails(create(new NewTopic("t", 1, (short) 2)), InvalidReplicationFactorException.class);
+    assertFails(create(new NewTopic("t", 1, (short) 3)), InvalidReplicationFactorException.class);
+    assertFails(
+        create(new NewTopic("t", Map.of(0, List.of(1)))), InvalidReplicaAssignmentException.class);
+    assertFails(
+        admin.describeAcls(AclBindingFilter.ANY).values(), UnsupportedVersionException.class);
+  }
+
+  @Test
+  void describesCluster() throws Exception {
+    assertThat(admin.describeCluster().clusterId().get()).isEqualTo(cluster.clusterId());
+    assertThat(nonDefaults(new ConfigResource(ConfigResource.Type.BROKER, "1")))
+        .containsEntry("default.replication.factor", "1");
+  }
+
+  private static NewTopic topic(String name) {
+    return new NewTopic(name, Optional.empty(), Optional.empty());
+  }
+
+  private static Future<Void> create(NewTopic topic) {
+    return admin.createTopics(List.of(topic)).all();
+  }
+
+  private static Future<Void> grow(String topic, int count) {
+    return admin.createPartitions(Map.of(topic, NewPartitions.increaseTo(count))).all();
+  }
+
+  private static Future<Void> alter(OpType operation, String name, String value) {
+    var resource = new ConfigResource(ConfigResource.Type.TOPIC, "altered");
+    var change = new AlterConfigOp(new ConfigEntry(name, value), operation);
+    return admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all();
+  }
+
+  private static Map<String, String> overrides(String topic) throws Exception {
+    return nonDefaults(new ConfigResource(ConfigResource.Type.TOPIC, topic));
+  }
+
+  private static Map<String, String> nonDefaults(ConfigResource resource) throws Exception {
+    return admin.describeConfigs(List.of(resource)).all().get().get(resource).entries().stream()
+        .filter(entry -> !entry.isDefault())
+        .collect(Collectors.toMap(ConfigEntry::name, ConfigEntry::value));
+  }
+
+  private static void assertFails(Future<?> result, Class<? extends Throwable> error) {
+    assertThatThrownBy(result::get).hasCauseInstanceOf(error);
+  }
+}

@@ -1,0 +1,99 @@
+package io.millrace.kafka.protocol;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.sun.management.ThreadMXBean;
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.net.OrderedProtocol.Exchange;
+import java.lang.management.ManagementFactory;
+import java.lang.reflect.Proxy;
+import java.nio.ByteBuffer;
+import java.util.Collections;
+import java.util.concurrent.CompletableFuture;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.constraints.IntRange;
+import org.apache.kafka.common.message.ListOffsetsRequestData;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
+import org.apache.kafka.common.message.MetadataRequestData;
+import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.requests.RequestHeader;
+import org.apache.kafka.common.requests.RequestUtils;
+
+/** Checks that no request can make the decoder use unbounded memory. */
+class KafkaProtocolTest {
+
+  private static final ThreadMXBean THREADS = (ThreadMXBean) ManagementFactory.getThreadMXBean();
+  private static final Connection CONNECTION =
+      (Connection)
+          Proxy.newProxyInstance(
+              Connection.class.getClassLoader(),
+              new Class<?>[] {Connection.class},
+              (proxy, method, arguments) -> null);
+
+  private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
+  private final ApiTable apis = new ApiTable();
+  private final ByteBudget budget = new ByteBudget(1 << 20);
+  private final KafkaProtocol protocol = new KafkaProtocol(apis, budget);
+
+  /** Zeros decode as empty elements, so a large count in front of them is valid. */
+  @Property(tries = 2000)
+  void anyCountAtAnyPositionAllocatesLittle(
+      @ForAll ApiKeys key,
+      @ForAll @IntRange(max = 9) int version,
+      @ForAll @IntRange(min = 10, max = 30) int position,
+      @ForAll @IntRange(max = 30) int bits) {
+    frame.clear().putShort(0, key.id).putShort(2, (short) version).putInt(position, 1 << bits);
+    assertBounded();
+    frame.putInt(position, 0);
+  }
+
+  @Example
+  void millionsOfEmptyTopicsAreRejected() {
+    frame.putShort(0, ApiKeys.METADATA.id).putInt(10, 10_000_000);
+    assertThat(assertBounded().response()).isCompletedExceptionally();
+  }
+
+  @Example
+  void nestedArraysShareOneLimit() {
+    var partitions = Collections.nCopies(1000, new ListOffsetsPartition());
+    var topics = Collections.nCopies(1000, new ListOffsetsTopic().setPartitions(partitions));
+    frame.put(encode(new ListOffsetsRequestData().setTopics(topics))).flip();
+    assertThat(assertBounded().response()).isCompletedExceptionally();
+  }
+
+  @Example
+  void exhaustedBudgetRejectsOnlyLargeRequests() {
+    var pending = new CompletableFuture<ApiMessage>();
+    apis.add(ApiKeys.METADATA, 1, 1, request -> pending);
+    var large =
+        new MetadataRequestData().setTopics(Collections.nCopies(9000, new MetadataRequestTopic()));
+
+    assertThat(protocol.handle(CONNECTION, encode(large)).response()).isNotDone();
+    assertThat(protocol.handle(CONNECTION, encode(large)).response()).isCompletedExceptionally();
+    assertThat(protocol.handle(CONNECTION, encode(new MetadataRequestData())).response())
+        .isNotDone();
+    pending.completeExceptionally(new CloseConnectionException("test"));
+    assertThat(budget.used()).isZero();
+  }
+
+  private Exchange assertBounded() {
+    long before = THREADS.getCurrentThreadAllocatedBytes();
+    Exchange exchange = protocol.handle(CONNECTION, frame);
+    assertThat(THREADS.getCurrentThreadAllocatedBytes() - before)
+        .isLessThan(2L * BoundedReader.MAX_HEAP_BYTES);
+    exchange.response().thenAccept(response -> response.release().run());
+    assertThat(budget.used()).isZero();
+    return exchange;
+  }
+
+  private static ByteBuffer encode(ApiMessage body) {
+    var header = new RequestHeader(ApiKeys.forId(body.apiKey()), (short) 1, "", 0);
+    return RequestUtils.serialize(header.data(), header.headerVersion(), body, (short) 1);
+  }
+}

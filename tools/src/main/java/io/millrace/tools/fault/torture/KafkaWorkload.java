@@ -1,0 +1,254 @@
+package io.millrace.tools.fault.torture;
+
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.common.Outcome;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.Threads;
+import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.fault.LoadRecords;
+import io.millrace.tools.fault.LoadVerifier;
+import io.millrace.tools.fault.ReadBack;
+import io.millrace.tools.fault.Violation;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.concurrent.Future;
+import java.util.stream.IntStream;
+import org.apache.kafka.clients.consumer.CloseOptions;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/**
+ * Apache Kafka's Java client on its own topic: two idempotent producers, and a consumer group whose
+ * members join and leave. At the end, a native reader compares the log with the acks and with the
+ * records that the group saw.
+ */
+final class KafkaWorkload implements TortureWorkload {
+
+  private static final String TOPIC = "torture-kafka";
+  private static final int PARTITIONS = 3;
+  private static final int KEYS = 100;
+  private static final int MAX_MEMBERS = 3;
+
+  private final Context context;
+  private final Checker checker;
+  private final String bootstrap;
+  private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
+  private final LoadVerifier verifier = new LoadVerifier();
+  private final ReadBack reader;
+  private final List<KafkaProducer<byte[], byte[]>> producers;
+  private final List<Member> members = new ArrayList<>();
+  private final Future<Void> sender;
+
+  /** The highest offset commit that was acknowledged for each partition. */
+  private final long[] committed = new long[PARTITIONS];
+
+  private volatile boolean stopped;
+
+  KafkaWorkload(Context context, String bootstrap) throws InterruptedException {
+    this.context = context;
+    this.checker = context.checker();
+    this.bootstrap = bootstrap;
+    var spec =
+        TopicSpec.builder(TOPIC)
+            .partitions(PARTITIONS)
+            .replicas(3)
+            .segmentBytes(RecordWorkload.SEGMENT_BYTES);
+    reader = ReadBack.open(context.client(), context.createTopic(spec.build()), records, verifier);
+    producers = List.of(newProducer("none"), newProducer("gzip"));
+    sender = Threads.start("millrace-kafka-sender", this::sendAll);
+    members.add(new Member());
+  }
+
+  /** The short request timeout causes retries of batches that are already stored. */
+  private KafkaProducer<byte[], byte[]> newProducer(String compression) {
+    Map<String, Object> config =
+        Map.of(
+            "bootstrap.servers",
+            bootstrap,
+            "compression.type",
+            compression,
+            "request.timeout.ms",
+            2000,
+            "delivery.timeout.ms",
+            300_000,
+            "max.block.ms",
+            300_000);
+    return new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+  }
+
+  private Void sendAll() throws InterruptedException {
+    var throttler = new Throttler(context.rate() / 2);
+    for (int key = 0; !stopped; key = (key + 1) % KEYS) {
+      send(producers.get(key % producers.size()), key, verifier.send(key));
+      throttler.await();
+    }
+    producers.forEach(KafkaProducer::flush);
+    return null;
+  }
+
+  private void send(KafkaProducer<byte[], byte[]> producer, int key, long number) {
+    var record = records.record(key, number);
+    long invoked = System.nanoTime();
+    producer.send(
+        new ProducerRecord<>(TOPIC, record.key(), record.value()),
+        (ack, error) -> {
+          context.history().completed("kafka-produce", String.valueOf(ack), invoked, error);
+          if (error == null) {
+            verifier.acked(key, number, ack.partition(), ack.offset());
+            checker.observed(partition(ack.partition()), ack.offset(), record.value());
+          } else {
+            verifier.failed(key, number, Outcome.UNKNOWN);
+            checker.check(stopped, Violation.UNAVAILABLE, "a Kafka producer gave up: %s", error);
+          }
+        });
+  }
+
+  @Override
+  public synchronized Duration step() {
+    Random random = context.random();
+    if (random.nextInt(50) == 0 && !stopped) {
+      if (members.size() < MAX_MEMBERS) {
+        members.add(new Member());
+      } else {
+        members.remove(random.nextInt(MAX_MEMBERS)).close(Duration.ofSeconds(random.nextInt(2)));
+      }
+    }
+    members.forEach(Member::consume);
+    return Duration.ofMillis(100);
+  }
+
+  @Override
+  public void finish() throws InterruptedException {
+    stopped = true;
+    Calls.await(sender, Torture.RECOVERY_TIMEOUT);
+    reader.start(checker::observed);
+    reader.finish(Torture.RECOVERY_TIMEOUT, () -> false);
+    checker.include(verifier);
+    LoadVerifier.Counts counts = verifier.counts();
+    checker.check(
+        counts.isVerified() || !counts.violations().isEmpty(),
+        Violation.UNAVAILABLE,
+        "%s",
+        counts.verdict());
+    boolean drained =
+        Waits.until(
+            Torture.RECOVERY_TIMEOUT,
+            () -> {
+              step();
+              return IntStream.range(0, PARTITIONS)
+                  .allMatch(p -> checker.isFullyProcessed(partition(p)));
+            });
+    checker.check(drained, Violation.UNAVAILABLE, "the Kafka group did not receive every record");
+  }
+
+  /** After a failure, a step may still be running, and Kafka consumers are not thread-safe. */
+  @Override
+  public synchronized void close() {
+    stopped = true;
+    producers.forEach(producer -> producer.close(Duration.ZERO));
+    members.forEach(member -> member.close(Duration.ZERO));
+    members.clear();
+    reader.close();
+  }
+
+  private static io.millrace.common.TopicPartition partition(int number) {
+    return new io.millrace.common.TopicPartition(TOPIC, number);
+  }
+
+  private final class Member implements ConsumerRebalanceListener {
+    private final KafkaConsumer<byte[], byte[]> consumer;
+
+    /** The lowest offset that this member may receive next from each partition. */
+    private final long[] next = new long[PARTITIONS];
+
+    Member() {
+      Map<String, Object> config =
+          Map.of(
+              "bootstrap.servers",
+              bootstrap,
+              "group.id",
+              TOPIC,
+              "auto.offset.reset",
+              "earliest",
+              "enable.auto.commit",
+              false,
+              "request.timeout.ms",
+              5000,
+              "session.timeout.ms",
+              6000,
+              "heartbeat.interval.ms",
+              500,
+              "max.poll.interval.ms",
+              10_000);
+      consumer =
+          new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+      consumer.subscribe(List.of(TOPIC), this);
+    }
+
+    void consume() {
+      try {
+        var polled = consumer.poll(Duration.ofMillis(10));
+        polled.forEach(this::process);
+        if (!polled.isEmpty()) {
+          commit();
+        }
+      } catch (KafkaException e) {
+        checker.report(Violation.UNREADABLE, "a Kafka consumer failed: " + e);
+      }
+    }
+
+    private void process(ConsumerRecord<byte[], byte[]> record) {
+      int number = record.partition();
+      checker.check(
+          record.offset() >= next[number],
+          Violation.REWOUND,
+          "a Kafka consumer got offset %d of %s after reaching %d",
+          record.offset(),
+          partition(number),
+          next[number]);
+      next[number] = record.offset() + 1;
+      checker.observed(partition(number), record.offset(), record.value());
+      checker.processed(partition(number), record.offset());
+    }
+
+    private void commit() {
+      long invoked = System.nanoTime();
+      consumer.commitAsync(
+          (offsets, error) -> {
+            context.history().completed("kafka-commit", String.valueOf(offsets), invoked, error);
+            if (error == null) {
+              offsets.forEach((key, value) -> acknowledged(key.partition(), value.offset()));
+            }
+          });
+    }
+
+    private void acknowledged(int number, long offset) {
+      committed[number] = Math.max(committed[number], offset);
+      checker.committed(partition(number), committed[number]);
+    }
+
+    @Override
+    public void onPartitionsAssigned(Collection<TopicPartition> assigned) {
+      assigned.forEach(key -> next[key.partition()] = committed[key.partition()]);
+    }
+
+    @Override
+    public void onPartitionsRevoked(Collection<TopicPartition> revoked) {}
+
+    void close(Duration timeout) {
+      consumer.close(CloseOptions.timeout(timeout));
+    }
+  }
+}
