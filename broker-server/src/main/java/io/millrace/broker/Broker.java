@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
@@ -232,6 +233,11 @@ public final class Broker implements AutoCloseable {
   /** Returns the status of every local replica. Takes Raft node locks. */
   public List<ReplicaStatus> replicaStatus() {
     return api.status.replicas("");
+  }
+
+  /** Returns the recent events, newest first. */
+  public List<EventLog.Event> events() {
+    return context.events.recent();
   }
 
   public List<Gauge> gauges() {

@@ -66,6 +66,19 @@ class ArchitectureTest {
   }
 
   @Test
+  void clientWorksWithoutMicrometer() {
+    noClasses()
+        .that()
+        .resideInAnyPackage("io.millrace.client..", "io.millrace.protocol..", "io.millrace.common")
+        .and()
+        .resideOutsideOfPackage("..client.metrics")
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage("io.micrometer..", "..client.metrics")
+        .check(MAIN);
+  }
+
+  @Test
   void storageIsIndependentOfNetty() {
     forbid("io.millrace.broker.log..", "io.netty..");
     forbid("io.millrace.broker.io", "io.netty..");
