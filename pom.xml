@@ -354,6 +354,12 @@
                   <exclude>**/*.proto</exclude>
                   <exclude>META-INF/*.*</exclude>
                   <exclude>META-INF/maven/**</exclude>
+                  <exclude>**/LICENSE</exclude>
+                  <exclude>**/NOTICE</exclude>
+                  <exclude>common/message/**</exclude>
+                  <exclude>kafka/kafka-version.properties</exclude>
+                  <exclude>META-INF/proguard/**</exclude>
+                  <exclude>META-INF/versions/*/org/roaringbitmap/**</exclude>
                   <exclude>META-INF/native-image/**</exclude>
                   <exclude>META-INF/services/reactor.*</exclude>
                 </excludes>

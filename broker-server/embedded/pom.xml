@@ -8,7 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-test</artifactId>
-  <description>An in-process cluster and a JUnit 5 extension, with all dependencies relocated.</description>
+  <description>An in-process cluster and a JUnit 5 extension, with its Java dependencies relocated.</description>
 
   <properties>
     <module.name>io.millrace.embedded</module.name>
@@ -26,6 +26,11 @@
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-kafka</artifactId>
+    </dependency>
+    <!-- For queue groups. It cannot be relocated, because its native code refers to class names. -->
+    <dependency>
+      <groupId>org.rocksdb</groupId>
+      <artifactId>rocksdbjni</artifactId>
     </dependency>
     <!-- Relocated with SLF4J itself, so the brokers stay out of the application's log. -->
     <dependency>
@@ -85,6 +90,15 @@
               <include>commons-io:*</include>
               <include>org.apache.commons:*</include>
               <include>org.slf4j:*</include>
+              <include>io.netty:netty-codec-http</include>
+              <include>io.netty:netty-codec-compression</include>
+              <include>com.google.code.gson:*</include>
+              <include>io.micrometer:*</include>
+              <include>io.prometheus:*</include>
+              <include>org.hdrhistogram:*</include>
+              <include>org.roaringbitmap:*</include>
+              <include>org.apache.kafka:*</include>
+              <include>org.webjars.npm:*</include>
             </includes>
           </artifactSet>
           <relocations>
@@ -139,6 +153,46 @@
             <relocation>
               <pattern>org.slf4j</pattern>
               <shadedPattern>io.millrace.embedded.shaded.org.slf4j</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.millrace.client</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.client</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.millrace.http</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.http</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.millrace.kafka</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.kafka</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>com.google.gson</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.com.google.gson</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.micrometer</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.io.micrometer</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.prometheus</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.io.prometheus</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>org.HdrHistogram</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.org.HdrHistogram</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>org.roaringbitmap</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.org.roaringbitmap</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>org.apache.kafka</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.org.apache.kafka</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>META-INF.resources.webjars</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.webjars</shadedPattern>
             </relocation>
           </relocations>
         </configuration>
