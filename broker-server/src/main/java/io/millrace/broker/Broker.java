@@ -157,7 +157,8 @@ public final class Broker implements AutoCloseable {
     for (Listener listener : ServiceLoader.load(Listener.class, Broker.class.getClassLoader())) {
       if (listener.setting().equals(setting)) {
         listeners.add(listener);
-        var services = new BrokerServices(context, raft, cluster, partitions, api, monitor);
+        var services =
+            new BrokerServices(context, raft, cluster, partitions, api, monitor, advertised);
         listenerAddresses.put(setting, listener.start(services));
         return;
       }

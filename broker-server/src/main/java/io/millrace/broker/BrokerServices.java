@@ -19,6 +19,7 @@ import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
 import io.netty.util.Timer;
+import java.net.InetSocketAddress;
 import java.util.concurrent.Executor;
 
 /** The parts of a running broker that a {@link Listener} may use. Thread-safe. */
@@ -30,6 +31,7 @@ public final class BrokerServices {
   private final PartitionLayer partitions;
   private final ApiLayer api;
   private final MonitorLayer monitor;
+  private final InetSocketAddress address;
 
   BrokerServices(
       BrokerContext context,
@@ -37,13 +39,15 @@ public final class BrokerServices {
       ClusterLayer cluster,
       PartitionLayer partitions,
       ApiLayer api,
-      MonitorLayer monitor) {
+      MonitorLayer monitor,
+      InetSocketAddress address) {
     this.context = context;
     this.raft = raft;
     this.cluster = cluster;
     this.partitions = partitions;
     this.api = api;
     this.monitor = monitor;
+    this.address = address;
   }
 
   public BrokerConfig config() {
@@ -53,6 +57,11 @@ public final class BrokerServices {
   /** Returns the registry for metrics. Their names start with {@code millrace.}. */
   public CompositeMeterRegistry meters() {
     return context.meters;
+  }
+
+  /** Returns the advertised address of the native listener. */
+  public InetSocketAddress address() {
+    return address;
   }
 
   public Sampler sampler() {

@@ -15,11 +15,11 @@ import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.dlq.DeadLetters;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -100,7 +100,7 @@ class DlqIT {
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
         .contains("g\t")
-        .doesNotContain(DeadLetters.PROGRESS_GROUP);
+        .doesNotContain(DeadLetterTopics.PROGRESS_GROUP);
 
     List<String> seen = Collections.synchronizedList(new ArrayList<>());
     Subscription working =

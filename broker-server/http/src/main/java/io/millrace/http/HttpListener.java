@@ -5,6 +5,7 @@ import io.millrace.broker.Listener;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
+import io.millrace.http.console.WebConsole;
 import io.millrace.http.server.AllowedHosts;
 import io.millrace.http.server.HttpServer;
 import io.millrace.http.server.Response;
@@ -19,6 +20,7 @@ import java.util.Map;
 public final class HttpListener implements Listener {
 
   private PrometheusRoute metrics;
+  private WebConsole console;
   private HttpServer server;
 
   @Override
@@ -34,7 +36,7 @@ public final class HttpListener implements Listener {
             "/metrics", metrics,
             "/health/live", request -> Response.text(200, "live"),
             "/health/ready", request -> readiness(broker.readiness().problems()));
-    Route console = request -> Response.text(404, "Not found");
+    console = new WebConsole(broker);
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
     return server.start(broker.config().get(setting()));
   }
@@ -56,6 +58,9 @@ public final class HttpListener implements Listener {
   public void close() {
     if (server != null) {
       server.close();
+    }
+    if (console != null) {
+      console.close();
     }
     if (metrics != null) {
       metrics.close();

@@ -1,5 +1,8 @@
 package io.millrace.tools.dlq;
 
+import static io.millrace.client.internal.inspect.DeadLetterTopics.PROGRESS_GROUP;
+import static io.millrace.client.internal.inspect.DeadLetterTopics.SUFFIX;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.Admin.OffsetAndTime;
@@ -8,6 +11,7 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.internal.inspect.RecordScanner;
 import io.millrace.common.TopicPartition;
@@ -28,11 +32,6 @@ import java.util.stream.LongStream;
  * commands skip it. Not thread-safe.
  */
 public final class DeadLetters {
-
-  static final String SUFFIX = ".dlq";
-
-  /** The consumer group whose offsets mark redriven and purged records. */
-  public static final String PROGRESS_GROUP = "millrace-dlq";
 
   /** The broker's limit on processed ranges above a committed offset. */
   private static final int MAX_RANGES = 1_000;
@@ -91,19 +90,9 @@ public final class DeadLetters {
 
   /** Returns the number of records that are neither redriven nor purged. */
   public long open() {
-    long open = 0;
-    for (TopicPartition tp : partitions) {
-      CommittedOffset mark = marks.get(tp);
-      long from = starts.get(tp);
-      if (mark != null) {
-        from = Math.max(from, mark.offset());
-        for (ProcessedRange range : mark.processedAbove()) {
-          open -= Math.max(0, range.end() - Math.max(range.first(), from));
-        }
-      }
-      open += Math.max(0, ends.get(tp) - from);
-    }
-    return open;
+    return partitions.stream()
+        .mapToLong(tp -> DeadLetterTopics.countOpen(starts.get(tp), ends.get(tp), marks.get(tp)))
+        .sum();
   }
 
   long end(TopicPartition partition) {
@@ -121,8 +110,7 @@ public final class DeadLetters {
     long left = selection.maxRecords();
     Map<TopicPartition, Long> from = new LinkedHashMap<>();
     for (TopicPartition tp : partitions) {
-      CommittedOffset mark = marks.get(tp);
-      from.put(tp, Math.max(starts.get(tp), mark == null ? 0 : mark.offset()));
+      from.put(tp, DeadLetterTopics.firstOpen(starts.get(tp), marks.get(tp)));
     }
     try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.FAIL)) {
       for (var letter = scanner.next(timeout); letter != null; letter = scanner.next(timeout)) {

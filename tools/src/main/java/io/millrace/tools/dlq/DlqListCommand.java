@@ -1,6 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
@@ -28,11 +29,10 @@ final class DlqListCommand implements Callable<Integer> {
   public Integer call() throws InterruptedException {
     try (MillraceClient client = connect.connect(context)) {
       var rows = new Rows(List.of("topic", "open", "stored"));
-      for (String topic : Calls.await(client.admin().listTopics(), connect.requestTimeout())) {
-        if (topic.endsWith(DeadLetters.SUFFIX)) {
-          DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
-          rows.add(topic, letters.open(), letters.stored());
-        }
+      for (String topic :
+          Calls.await(DeadLetterTopics.list(client.admin()), connect.requestTimeout())) {
+        DeadLetters letters = new DeadLetters(client, topic, connect.requestTimeout());
+        rows.add(topic, letters.open(), letters.stored());
       }
       context.output().rows(rows);
       if (rows.lines().isEmpty()) {

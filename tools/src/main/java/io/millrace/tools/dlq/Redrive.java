@@ -6,6 +6,7 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
@@ -153,7 +154,7 @@ final class Redrive {
       return headers.originTopic();
     }
     String name = letters.topic();
-    String withoutSuffix = name.substring(0, name.length() - DeadLetters.SUFFIX.length());
+    String withoutSuffix = name.substring(0, name.length() - DeadLetterTopics.SUFFIX.length());
     int group = withoutSuffix.lastIndexOf('.');
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }

@@ -5,6 +5,7 @@ import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.admin.GroupDetails;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupMemberInfo;
@@ -16,7 +17,6 @@ import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.dlq.DeadLetters;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -103,7 +103,7 @@ public final class GroupCommand {
                   "lagMillis",
                   "retentionLeftMillis"));
       for (GroupAdmin.Group group : listing.groups()) {
-        if (group.name().equals(DeadLetters.PROGRESS_GROUP)) {
+        if (group.name().equals(DeadLetterTopics.PROGRESS_GROUP)) {
           continue; // An internal group, covered by 'dlq list'.
         }
         rows.add(

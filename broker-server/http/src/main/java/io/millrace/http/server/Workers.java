@@ -13,7 +13,9 @@ import org.slf4j.LoggerFactory;
 final class Workers {
 
   static final int MAX_PENDING = 32;
-  private static final int THREADS = 4;
+
+  /** Without a quorum, each open console page has up to three requests that wait for a timeout. */
+  private static final int THREADS = 16;
 
   private final DeduplicatingErrorLog errors =
       new DeduplicatingErrorLog(LoggerFactory.getLogger(HttpServer.class));

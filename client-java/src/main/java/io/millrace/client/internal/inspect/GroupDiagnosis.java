@@ -14,6 +14,8 @@ import java.util.List;
 
 /** Explains why a consumer group is lagging. */
 public final class GroupDiagnosis {
+  private static final int MAX_KEY_BYTES = 256;
+
   private final MillraceClient client;
   private final GroupDetails group;
   private final Deadline readDeadline;
@@ -138,12 +140,19 @@ public final class GroupDiagnosis {
 
   /** Describes the key of the first unprocessed record, or returns an empty string. */
   private String key(OffsetFetchResult each) {
+    if (readDeadline.remainingMillis() == 0) {
+      return "";
+    }
     TopicPartition partition = new TopicPartition(each.getTopic(), each.getPartition());
     long offset = Math.max(each.getOffset(), each.getLogStartOffset());
     try (RecordScanner scanner = RecordScanner.at(client, partition, offset)) {
       var record = scanner.poll(Duration.ofMillis(readDeadline.remainingMillis()));
       byte[] key = record == null ? null : record.key();
-      return key == null ? "" : " (key " + new String(key, StandardCharsets.UTF_8) + ")";
+      return key == null
+          ? ""
+          : " (key "
+              + new String(key, 0, Math.min(key.length, MAX_KEY_BYTES), StandardCharsets.UTF_8)
+              + ")";
     }
   }
 }

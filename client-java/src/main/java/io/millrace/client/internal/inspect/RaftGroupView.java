@@ -133,6 +133,11 @@ public final class RaftGroupView {
     return problems;
   }
 
+  /** Returns whether one of the {@link #problems} concerns the replica on the given broker. */
+  public static boolean isAbout(int broker, String problem) {
+    return problem.startsWith("broker " + broker + " ");
+  }
+
   /** Returns whether the leader's Raft configuration differs from the assignment. */
   private boolean isReconfiguring(ReplicaStatus leader) {
     return !leader.getChange().isEmpty()

@@ -39,14 +39,26 @@ public final class RecordScanner implements AutoCloseable {
       Map<TopicPartition, Long> starts,
       Map<TopicPartition, Long> ends,
       DataLossPolicy onDataLoss) {
-    long total = starts.keySet().stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
-    int prefetch = (int) Math.max(1, Math.min(total, MAX_PREFETCH));
+    this(client.reader(config(starts, ends, onDataLoss)), starts, ends);
+  }
+
+  /** Starts a scan with a new reader, which the scanner closes. */
+  public RecordScanner(
+      Reader<byte[], byte[]> reader,
+      Map<TopicPartition, Long> starts,
+      Map<TopicPartition, Long> ends) {
+    this.reader = reader;
     this.ends = ends;
-    this.reader =
-        client.reader(ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(onDataLoss).build());
     reader.assign(starts.keySet());
     starts.forEach(reader::seek);
     unassignFinished();
+  }
+
+  private static ReaderConfig config(
+      Map<TopicPartition, Long> starts, Map<TopicPartition, Long> ends, DataLossPolicy onDataLoss) {
+    long total = starts.keySet().stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
+    int prefetch = (int) Math.max(1, Math.min(total, MAX_PREFETCH));
+    return ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(onDataLoss).build();
   }
 
   /** Scans a single offset. The scan is empty if retention has deleted the record. */

@@ -1,0 +1,193 @@
+package io.millrace.http.console;
+
+import io.millrace.client.admin.Admin;
+import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.client.internal.inspect.RaftGroupView;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.protocol.message.CleanupPolicy;
+import io.millrace.protocol.message.FsyncPolicy;
+import io.millrace.protocol.message.ReplicaRole;
+import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.TopicInfo;
+import io.millrace.protocol.message.TopicSettings;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HexFormat;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * Describes all brokers and replicas, like {@code millrace cluster status}. Each broker reports its
+ * own replicas, so no quorum is needed. In the results, null means unknown or none. Thread-safe.
+ */
+final class ClusterApi {
+
+  /** All open pages share a result for this long. */
+  private static final long CACHE_MILLIS = 500;
+
+  /** An older probe says too little about whether a follower keeps up. */
+  private static final long BASELINE_MILLIS = 10_000;
+
+  record Cluster(
+      long timeMillis,
+      int servedBy,
+      List<Broker> brokers,
+      Partition metadata,
+      List<Topic> topics,
+      List<String> warnings) {}
+
+  record Broker(int id, String address, String problem, Status status) {}
+
+  record Status(long uptimeMillis, long freeBytes) {}
+
+  record Topic(
+      String name, String id, Settings settings, String durability, List<Partition> partitions) {}
+
+  record Settings(
+      int replicas,
+      FsyncPolicy fsync,
+      CleanupPolicy cleanupPolicy,
+      long retentionMillis,
+      long retentionBytes,
+      long segmentBytes,
+      int maxRecordBytes) {}
+
+  record Partition(
+      int partition,
+      Integer leader,
+      long term,
+      Long highWatermark,
+      List<Replica> replicas,
+      List<String> problems) {}
+
+  record Replica(int broker, Long lag, boolean healthy, Log log) {}
+
+  /** A running replica. Its positions are offsets, or Raft indexes in the metadata group. */
+  record Log(
+      ReplicaRole role,
+      long term,
+      long start,
+      long committed,
+      long end,
+      long lastIndex,
+      long bytes) {}
+
+  private final Admin admin;
+  private final int localBroker;
+  private ClusterHealth health;
+  private Cluster cached;
+  private Deadline cacheExpiry = Deadline.after(0);
+  private Deadline baselineExpiry = Deadline.after(0);
+
+  ClusterApi(Admin admin, int localBroker) {
+    this.admin = admin;
+    this.localBroker = localBroker;
+  }
+
+  Cluster describe() throws InterruptedException {
+    return describe(ClusterHealth.brokersOf(Calls.await(admin.describeCluster())));
+  }
+
+  private synchronized Cluster describe(List<ClusterHealth.Broker> brokers)
+      throws InterruptedException {
+    if (baselineExpiry.remainingMillis() == 0) {
+      health = Calls.await(ClusterHealth.probe(admin, brokers, null));
+    }
+    if (cacheExpiry.remainingMillis() == 0) {
+      long now = System.currentTimeMillis();
+      health = Calls.await(ClusterHealth.probe(admin, brokers, health));
+      cached = cluster(now);
+      cacheExpiry = Deadline.after(CACHE_MILLIS);
+      baselineExpiry = Deadline.after(BASELINE_MILLIS);
+    }
+    return cached;
+  }
+
+  private Cluster cluster(long timeMillis) {
+    Map<String, List<Partition>> partitions = new HashMap<>();
+    for (RaftGroupView group : health.groups()) {
+      partitions.computeIfAbsent(group.topic(), name -> new ArrayList<>()).add(partition(group));
+    }
+    List<Topic> topics =
+        health.topics().stream()
+            .map(topic -> topic(topic, partitions.get(topic.getName())))
+            .sorted(Comparator.comparing(Topic::name))
+            .toList();
+    List<Broker> brokers = health.brokers().stream().map(this::broker).toList();
+    return new Cluster(
+        timeMillis,
+        localBroker,
+        brokers,
+        partitions.get(ClusterHealth.METADATA).get(0),
+        topics,
+        warnings());
+  }
+
+  private List<String> warnings() {
+    List<String> warnings = new ArrayList<>(health.metadataProblems());
+    if (!health.faults().isEmpty()) {
+      warnings.add("Network faults are being injected. See: millrace cluster status");
+    }
+    if (!health.acceptedLosses().isEmpty()) {
+      warnings.add("A forced recovery may have lost data. See: millrace cluster status");
+    }
+    return warnings;
+  }
+
+  private Broker broker(ClusterHealth.Broker broker) {
+    Optional<Status> status =
+        health
+            .status(broker.id())
+            .map(each -> new Status(each.getUptimeMillis(), each.getDisk().getFreeBytes()));
+    return new Broker(
+        broker.id(), broker.address(), health.problem(broker).orElse(null), status.orElse(null));
+  }
+
+  private static Topic topic(TopicInfo topic, List<Partition> partitions) {
+    TopicSettings all = topic.getSettings();
+    var settings =
+        new Settings(
+            all.getReplicas(),
+            all.getFsync(),
+            all.getCleanupPolicy(),
+            all.getRetentionMillis(),
+            all.getRetentionBytes(),
+            all.getSegmentBytes(),
+            all.getMaxRecordBytes());
+    String id = HexFormat.of().formatHex(topic.getId().toByteArray());
+    return new Topic(topic.getName(), id, settings, topic.getDurability(), partitions);
+  }
+
+  private Partition partition(RaftGroupView group) {
+    List<String> problems = health.problems(group);
+    Iterator<Long> lags = group.lags().iterator();
+    List<Replica> replicas = new ArrayList<>();
+    for (int broker : group.brokers()) {
+      boolean healthy = problems.stream().noneMatch(text -> RaftGroupView.isAbout(broker, text));
+      Optional<Log> log =
+          group
+              .replica(broker)
+              .filter(replica -> replica.getRole() != ReplicaRole.ROLE_NONE)
+              .map(replica -> log(group, replica));
+      replicas.add(new Replica(broker, lags.next(), healthy, log.orElse(null)));
+    }
+    Long highWatermark = group.leader().map(leader -> log(group, leader).committed()).orElse(null);
+    return new Partition(
+        group.partition(), group.leaderId(), group.term(), highWatermark, replicas, problems);
+  }
+
+  private static Log log(RaftGroupView group, ReplicaStatus replica) {
+    boolean indexes = group.isMetadata();
+    return new Log(
+        replica.getRole(),
+        replica.getTerm(),
+        indexes ? replica.getFirstIndex() : replica.getLogStartOffset(),
+        indexes ? replica.getAppliedIndex() : replica.getHighWatermark(),
+        indexes ? replica.getLastIndex() : replica.getLogEndOffset(),
+        replica.getLastIndex(),
+        replica.getBytes());
+  }
+}

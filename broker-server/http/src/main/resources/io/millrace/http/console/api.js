@@ -1,0 +1,38 @@
+import { useEffect, useState } from './preact.js';
+
+const TIMEOUT_MILLIS = 10_000;
+const RETRY_MILLIS = 1000;
+
+/** An interval that stops polling after the first success. */
+export const ONCE = null;
+
+async function get(url) {
+  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MILLIS) }).catch(() => {
+    throw new Error('The broker that serves this page does not respond');
+  });
+  if (!response.ok) throw new Error((await response.text()).trim());
+  return response.json();
+}
+
+/**
+ * Polls an endpoint, one request at a time, and returns a feed: `{ data, time, error }`.
+ * After a failure, `data` and `time` still belong to the last success.
+ */
+export function useApi(endpoint, params = {}, intervalMillis = 1000) {
+  const url = `api/${endpoint}?${new URLSearchParams(params)}`;
+  const [feed, setFeed] = useState({});
+  useEffect(() => {
+    let active = true;
+    async function poll(previous) {
+      const next = await get(url).then(
+        data => ({ url, data, time: Date.now() }),
+        error => ({ ...previous, url, error: error.message }));
+      if (active) setFeed(next);
+      const delay = next.error ? RETRY_MILLIS : intervalMillis;
+      if (delay !== ONCE) setTimeout(() => active && poll(next), delay);
+    }
+    poll({});
+    return () => { active = false; };
+  }, [url]);
+  return feed.url === url ? feed : {};
+}

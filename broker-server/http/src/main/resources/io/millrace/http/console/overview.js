@@ -1,0 +1,48 @@
+import { html } from './preact.js';
+import { Chart } from './chart.js';
+import { Groups, Queues } from './consumers.js';
+import { bytes, count, duration } from './format.js';
+import { ReplicaGrid } from './grid.js';
+import { Badge, Card, Events, Facts, link, Warnings } from './widgets.js';
+
+function Broker({ broker: { id, address, problem, status }, cluster }) {
+  const partitions = cluster.topics.flatMap(topic => topic.partitions);
+  const facts = status && {
+    'Leads': count(partitions.filter(each => each.leader === id).length),
+    'Replicas': count(partitions.filter(each => each.replicas.some(r => r.broker === id)).length),
+    'Free disk': bytes(status.freeBytes),
+    'Uptime': duration(status.uptimeMillis),
+  };
+  const [level, state] =
+    !status ? ['bad', 'unreachable'] : problem ? ['warn', 'unhealthy'] : ['good', 'up'];
+  const badges = html`
+    ${cluster.metadata.leader === id && html`
+      <a class="badge follower" href=${link('partition')}>metadata leader</a>`}
+    <${Badge} level=${level}>${state}<//>`;
+  return html`
+    <${Card} title=${html`Broker ${id} <small>${address}</small>`} aside=${badges}>
+      ${status && html`<${Facts} facts=${facts} />`}
+      ${problem && html`<p class="notice ${level}">${problem}</p>`}
+    <//>`;
+}
+
+export const OverviewPage = ({ cluster, groups, queues, throughput, backlog }) => html`
+  ${!cluster.metadata.leader && html`
+    <p class="notice bad">
+      The <a href=${link('partition')}>metadata group</a> has no leader. Topics and group members
+      ${' '}cannot change until a majority of its voters can reach each other.
+    </p>`}
+  <${Warnings} messages=${cluster.warnings} />
+  <div class="columns">
+    ${cluster.brokers.map(broker => html`<${Broker} broker=${broker} cluster=${cluster} />`)}
+  </div>
+  <div class="columns">
+    <${Chart} title="Throughput" unit="committed records per second" series=${throughput} />
+    <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} />
+  </div>
+  <${ReplicaGrid} topics=${cluster.topics} brokers=${cluster.brokers} />
+  ${groups.data?.groups.length > 0 && html`<${Groups} cluster=${cluster} groups=${groups} />`}
+  ${queues.data?.length > 0 && html`<${Queues} queues=${queues} />`}
+  <${Events} limit=${6} />`;
+
+export const EventsPage = () => html`<${Events} limit=${100} />`;

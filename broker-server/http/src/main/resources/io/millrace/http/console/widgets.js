@@ -1,0 +1,88 @@
+// Components that several pages use.
+
+import { html, useState } from './preact.js';
+import { useApi } from './api.js';
+import { count, time } from './format.js';
+
+export const link = (page, params) => `#${page}${params ? `?${new URLSearchParams(params)}` : ''}`;
+
+export const nameLink = (page, name) => html`<a href=${link(page, { name })}>${name}</a>`;
+
+export const partitionLink = (topic, partition) =>
+  html`<a href=${link('partition', { topic, partition })}>${topic}-${partition}</a>`;
+
+export const recordLink = (topic, partition, offset) => html`
+  <a href=${link('partition', { topic, partition, offset })}>${topic}-${partition} at ${offset}</a>`;
+
+export const Badge = ({ level = '', children }) =>
+  html`<span class="badge ${level}">${children}</span>`;
+
+export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
+
+export const Warnings = ({ messages }) =>
+  messages.map(message => html`<p class="notice warn">${message}</p>`);
+
+export const Card = ({ title, aside, children }) => html`
+  <section class="card">
+    <div class="heading"><h2>${title}</h2><div class="muted">${aside}</div></div>
+    ${children}
+  </section>`;
+
+/** Shows the entries of an object as labeled values. */
+export const Facts = ({ facts }) => html`
+  <dl>
+    ${Object.entries(facts).map(([label, value]) => html`
+      <div><dt>${label}</dt><dd>${value}</dd></div>`)}
+  </dl>`;
+
+/** Explains colors. `items` maps CSS classes to labels. */
+export const Legend = ({ items }) => Object.entries(items).map(([style, label]) =>
+  html`<span class="legend"><i class=${style} />${label}</span>`);
+
+/** Renders a feed's data with the child function. Data that failed to refresh is marked. */
+export function Feed({ feed: { data, error, time: millis }, children: draw }) {
+  if (!data && !error) return html`<${Empty}>Loading…<//>`;
+  return html`
+    ${error && html`
+      <p class="notice bad">${error}${data && `. Showing the state at ${time(millis)}.`}</p>`}
+    ${data && html`<div class="stack ${error ? 'stale' : ''}">${draw(data)}</div>`}`;
+}
+
+/** Declares a table column. `cell` receives a row. */
+export const column = (label, cell, style = '') => ({ label, cell, style });
+
+export const numberColumn = (label, value, format = count) =>
+  column(label, row => format(value(row)), 'number');
+
+export function Table({ columns, rows, empty, limit = 25 }) {
+  const [expanded, setExpanded] = useState(false);
+  if (!rows.length) return html`<${Empty}>${empty}<//>`;
+  const shown = expanded ? rows : rows.slice(0, limit);
+  return html`
+    <table>
+      <thead>
+        <tr>${columns.map(({ label, style }) => html`<th class=${style}>${label}</th>`)}</tr>
+      </thead>
+      <tbody>
+        ${shown.map(row => html`
+          <tr>${columns.map(({ cell, style }) => html`<td class=${style}>${cell(row)}</td>`)}</tr>`)}
+      </tbody>
+    </table>
+    ${shown.length < rows.length && html`
+      <button onClick=${() => setExpanded(true)}>Show all ${count(rows.length)}</button>`}`;
+}
+
+export function Events({ limit, filter = () => true }) {
+  const columns = [
+    column('Time', event => time(event.timeMillis), 'narrow muted'),
+    column('Kind', event => html`<${Badge}>${event.kind.toLowerCase()}<//>`, 'narrow'),
+    column('Event', event => event.message, 'wrap'),
+  ];
+  return html`
+    <${Card} title="Recent events">
+      <${Feed} feed=${useApi('events')}>${events => html`
+        <${Table} columns=${columns} rows=${events.filter(filter)} limit=${limit}
+          empty="This broker has no recent events to show." />`}
+      <//>
+    <//>`;
+}
