@@ -6,7 +6,6 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.net.OrderedProtocol;
-import io.millrace.http.server.Response;
 import java.nio.ByteBuffer;
 import java.util.Objects;
 import java.util.Set;
