@@ -1,6 +1,5 @@
 package io.millrace.broker;
 
-import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.controller.ClusterController;
@@ -27,6 +26,7 @@ import io.millrace.broker.replica.LocalRaftGroups;
 import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
+import io.millrace.broker.replica.compaction.CompactionManager;
 
 /** Wires the local partitions and the background tasks that keep them in line with the metadata. */
 final class PartitionLayer {
@@ -114,7 +114,13 @@ final class PartitionLayer {
             metadata,
             membership,
             raft.peers::isReachable);
-    var compaction = new CompactionManager(executors, environment.clock(), context.diskSpace, config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS)); retention =
+    var compaction =
+        new CompactionManager(
+            executors,
+            environment.clock(),
+            context.diskSpace,
+            config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS));
+    retention =
         new RetentionManager(
             executors, local, replicas, metadata, compaction, config, context.diskSpace::level);
     reconciler =

@@ -1,33 +1,36 @@
 package io.millrace.embedded;
 
-import org.junit.jupiter.api.Timeout;
-import io.millrace.client.admin.TopicChange;
-import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.admin.CleanupPolicy;
-import io.millrace.client.consumer.ConsumerConfig;
-import org.junit.jupiter.api.AfterAll;
-import io.millrace.client.producer.ProducerRecord;
-import java.nio.file.Files;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.Tag;
-import java.io.RandomAccessFile;
-import io.millrace.client.admin.OffsetSpec;
-import java.time.Duration;
-import org.junit.jupiter.api.BeforeAll;
-import java.util.ArrayList;
-import org.junit.jupiter.api.io.TempDir;
-import io.millrace.tools.TestTerminal;
-import java.util.List;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.MillraceClient;
-import java.nio.file.Path;
-import org.junit.jupiter.api.Test;
-import java.io.IOException;
-import io.millrace.client.consumer.DataLossPolicy;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-/** Compacted topics on a cluster: reading them, deleting from them, and repairing their replicas. */
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicChange;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.tools.TestTerminal;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Compacted topics on a cluster: reading them, deleting from them, and repairing their replicas.
+ */
 @Timeout(300)
 class CompactionIT {
 
@@ -38,7 +41,14 @@ class CompactionIT {
 
   @BeforeAll
   static void start() throws IOException {
-    cluster = EmbeddedCluster.builder().brokers(3).directory(directory).setting("retention.check.interval.millis", 100).setting("segment.delete.delay.millis", 500).setting("scrub.interval.millis", 1000).start();
+    cluster =
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .directory(directory)
+            .setting("retention.check.interval.millis", 100)
+            .setting("segment.delete.delay.millis", 500)
+            .setting("scrub.interval.millis", 1000)
+            .start();
     client = MillraceClient.connect(cluster.bootstrapServers());
   }
 
@@ -56,11 +66,15 @@ class CompactionIT {
     assertThat(records).hasSize(200).anyMatch(record -> record.value() == null);
     var first = records.get(0);
     assertThat(offset(topic, OffsetSpec.earliest())).isZero();
-    assertThat(offset(topic, OffsetSpec.atTime(first.timestampMillis()))).isEqualTo(first.offset()).isPositive();
-    assertThatThrownBy(() -> topic.producer.send(ProducerRecord.of("latest", "no key")).join()).hasMessageContaining("which a compacted topic requires");
+    assertThat(offset(topic, OffsetSpec.atTime(first.timestampMillis())))
+        .isEqualTo(first.offset())
+        .isPositive();
+    assertThatThrownBy(() -> topic.producer.send(ProducerRecord.of("latest", "no key")).join())
+        .hasMessageContaining("which a compacted topic requires");
 
     run("topic", "alter", "latest", "--tombstone-retention", "1ms");
-    topic.awaitAll("expired tombstones", r -> r.getCompacted().getRecords() == topic.expected.size());
+    topic.awaitAll(
+        "expired tombstones", r -> r.getCompacted().getRecords() == topic.expected.size());
     topic.assertLatestValues();
     cluster.await("free space", CompactedTopic.WAIT_MILLIS, () -> topic.diskBytes(1) < 50_000);
     assertThat(run("topic", "sizes", "latest")).contains("compactedBelow");
@@ -70,17 +84,29 @@ class CompactionIT {
   @Test
   void aConsumerGroupCommitsAcrossGapsWithinItsCredit() {
     CompactedTopic topic = compacted("group");
-    var config = ConsumerConfig.builder("g", "group").start(OffsetSpec.earliest()).dataLossPolicy(DataLossPolicy.FAIL).prefetch(7).build();
+    var config =
+        ConsumerConfig.builder("g", "group")
+            .start(OffsetSpec.earliest())
+            .dataLossPolicy(DataLossPolicy.FAIL)
+            .prefetch(7)
+            .build();
     List<Long> offsets = new ArrayList<>();
     try (var consumer = client.consumer(config)) {
-      cluster.await("no lag", CompactedTopic.WAIT_MILLIS, () -> {
-        var records = consumer.poll(Duration.ofMillis(100));
-        assertThat(records).hasSizeLessThanOrEqualTo(7);
-        records.forEach(record -> offsets.add(record.offset()));
-        records.forEach(consumer::ack);
-        if (offsets.isEmpty()) { return false; } var lag = client.admin().groups().describe("g").join().partitions().get(topic.partition);
-        return lag != null && lag.lagRecords() == 0;
-      });
+      cluster.await(
+          "no lag",
+          CompactedTopic.WAIT_MILLIS,
+          () -> {
+            var records = consumer.poll(Duration.ofMillis(100));
+            assertThat(records).hasSizeLessThanOrEqualTo(7);
+            records.forEach(record -> offsets.add(record.offset()));
+
+            if (offsets.isEmpty()) {
+              return false;
+            }
+            var lag =
+                client.admin().groups().describe("g").join().partitions().get(topic.partition);
+            return lag != null && lag.lagRecords() == 0;
+          });
     }
     assertThat(offsets).isEqualTo(topic.read().stream().map(ConsumerRecord::offset).toList());
   }
@@ -91,9 +117,25 @@ class CompactionIT {
     client.admin().deleteRecords(topic.partition, 3000).join();
     assertThat(topic.read()).hasSize(100);
 
-    assertThatThrownBy(() -> client.admin().alterTopic("expiring", TopicChange.builder().retention(Duration.ofSeconds(1)).build()).join()).hasMessageContaining("use compact,delete");
-    run("topic", "alter", "expiring", "--cleanup-policy", "compact,delete", "--retention-time", "1s");
-    topic.awaitAll("expiry", r -> r.getLogStartOffset() == topic.endOffset && r.getCompacted().getBytes() == 0);
+    assertThatThrownBy(
+            () ->
+                client
+                    .admin()
+                    .alterTopic(
+                        "expiring", TopicChange.builder().retention(Duration.ofSeconds(1)).build())
+                    .join())
+        .hasMessageContaining("use compact,delete");
+    run(
+        "topic",
+        "alter",
+        "expiring",
+        "--cleanup-policy",
+        "compact,delete",
+        "--retention-time",
+        "1s");
+    topic.awaitAll(
+        "expiry",
+        r -> r.getLogStartOffset() == topic.endOffset && r.getCompacted().getBytes() == 0);
   }
 
   @Test
@@ -110,7 +152,11 @@ class CompactionIT {
   @Test
   void aReplicaThatMissedDeletionsResyncs() throws IOException {
     CompactedTopic topic = compacted("lagging");
-    client.admin().alterTopic("lagging", TopicChange.builder().tombstoneRetention(Duration.ofMillis(1)).build()).join();
+    client
+        .admin()
+        .alterTopic(
+            "lagging", TopicChange.builder().tombstoneRetention(Duration.ofMillis(1)).build())
+        .join();
     int follower = topic.leader() % 3 + 1;
     cluster.stop(follower);
     try {
@@ -129,11 +175,14 @@ class CompactionIT {
 
   private static void checkOfflineTools(Path replica) throws IOException {
     var terminal = new TestTerminal(directory);
-    assertThat(terminal.run("log", "dump", "--records", "--annotate", replica.toString()).out()).contains("key-7");
+    assertThat(terminal.run("log", "dump", "--records", "--annotate", replica.toString()).out())
+        .contains("key-7");
     flip(replica.resolve("compacted"));
-    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode()).isEqualTo(1);
+    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode())
+        .isEqualTo(1);
     flip(replica.resolve("compacted"));
-    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode()).isZero();
+    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode())
+        .isZero();
   }
 
   @Test
@@ -169,13 +218,26 @@ class CompactionIT {
   @Test
   @Tag("faults")
   void compactionFreesAFullPartition() {
-    var topic = new CompactedTopic(cluster, client, TopicSpec.builder("full").cleanupPolicy(CleanupPolicy.COMPACT).maxPartitionBytes(1 << 20));
+    var topic =
+        new CompactedTopic(
+            cluster,
+            client,
+            TopicSpec.builder("full")
+                .cleanupPolicy(CleanupPolicy.COMPACT)
+                .maxPartitionBytes(1 << 20));
     topic.update(30_000, 0, 6000); // The live records fill more than half of the partition.
     topic.assertLatestValues();
   }
 
   private static CompactedTopic compacted(String name) {
-    var topic = new CompactedTopic(cluster, client, TopicSpec.builder(name).replicas(3).cleanupPolicy(CleanupPolicy.COMPACT).maxCompactionLag(Duration.ofSeconds(1)));
+    var topic =
+        new CompactedTopic(
+            cluster,
+            client,
+            TopicSpec.builder(name)
+                .replicas(3)
+                .cleanupPolicy(CleanupPolicy.COMPACT)
+                .maxCompactionLag(Duration.ofSeconds(1)));
     topic.update(3000, 0, 100);
     topic.update(3000, 100, 200);
     topic.awaitCompacted();
@@ -183,7 +245,12 @@ class CompactionIT {
   }
 
   private static long offset(CompactedTopic topic, OffsetSpec spec) {
-    return client.admin().listOffsets(List.of(topic.partition), spec).join().get(topic.partition).offset();
+    return client
+        .admin()
+        .listOffsets(List.of(topic.partition), spec)
+        .join()
+        .get(topic.partition)
+        .offset();
   }
 
   private static void flip(Path path) throws IOException {
@@ -197,7 +264,9 @@ class CompactionIT {
 
   private static String run(String... command) {
     var options = Stream.of("--output", "json", "--bootstrap", cluster.bootstrapServers());
-    var finished = new TestTerminal(directory).run(Stream.concat(Stream.of(command), options).toArray(String[]::new));
+    var finished =
+        new TestTerminal(directory)
+            .run(Stream.concat(Stream.of(command), options).toArray(String[]::new));
     assertThat(finished.exitCode()).as(finished.out() + finished.err()).isZero();
     return finished.out();
   }

@@ -1,20 +1,20 @@
 package io.millrace.embedded;
 
-import org.junit.jupiter.api.Timeout;
-import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.admin.CleanupPolicy;
-import org.junit.jupiter.api.Tag;
-import java.util.concurrent.CompletableFuture;
-import java.time.Duration;
-import org.junit.jupiter.api.io.TempDir;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
+import io.millrace.client.admin.TopicSpec;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Updates 100,000 keys while leaders are killed and a broker loses its disk. Only the tombstone retention differs from the default topic settings. Set {@code -Dcompaction.updates=10000000} for a longer run.
+ * Updates 100,000 keys while leaders are killed and a broker loses its disk. Only the tombstone
+ * retention differs from the default topic settings. Set {@code -Dcompaction.updates=10000000} for
+ * a longer run.
  */
 @Tag("faults")
 @Timeout(900)
@@ -27,13 +27,25 @@ class CompactionScaleIT {
 
   @Test
   void keepsTheLatestValuesAndReclaimsTheRest(@TempDir Path directory) throws Exception {
-    try (var cluster = EmbeddedCluster.builder().brokers(3).directory(directory).setting("segment.delete.delay.millis", 5000).start();
+    try (var cluster =
+            EmbeddedCluster.builder()
+                .brokers(3)
+                .directory(directory)
+                .setting("segment.delete.delay.millis", 5000)
+                .start();
         var client = MillraceClient.connect(cluster.bootstrapServers())) {
-      var topic = new CompactedTopic(cluster, client, TopicSpec.builder("table").cleanupPolicy(CleanupPolicy.COMPACT).tombstoneRetention(Duration.ofSeconds(2)));
+      var topic =
+          new CompactedTopic(
+              cluster,
+              client,
+              TopicSpec.builder("table")
+                  .cleanupPolicy(CleanupPolicy.COMPACT)
+                  .tombstoneRetention(Duration.ofSeconds(2)));
       for (int round = 0; round < ROUNDS; round++) {
         // Each round retires some keys, whose state must survive all later compactions.
         int firstKey = round * KEYS / (4 * ROUNDS);
-        var writes = CompletableFuture.runAsync(() -> topic.update(UPDATES / ROUNDS, firstKey, KEYS));
+        var writes =
+            CompletableFuture.runAsync(() -> topic.update(UPDATES / ROUNDS, firstKey, KEYS));
         if (round % 2 == 1) {
           int leader = topic.leader();
           long middle = (2L * round + 1) * UPDATES / (2 * ROUNDS);
@@ -47,16 +59,34 @@ class CompactionScaleIT {
           cluster.start(leader);
         } else {
           writes.join();
-          topic.awaitAll("three voters", r -> r.getMembersCount() == 3 && r.getMembersList().contains(r.getReplica()));
+          topic.awaitAll(
+              "three voters",
+              r -> r.getMembersCount() == 3 && r.getMembersList().contains(r.getReplica()));
         }
       }
 
-      long liveBytes = topic.expected.entrySet().stream().mapToLong(entry -> entry.getKey().length() + entry.getValue().length()).sum();
-      topic.awaitAll("compaction", r -> r.getHighWatermark() == UPDATES && r.getSegments() <= 2 && r.getCompacted().getTombstones() == 0);
+      long liveBytes =
+          topic.expected.entrySet().stream()
+              .mapToLong(entry -> entry.getKey().length() + entry.getValue().length())
+              .sum();
+      topic.awaitAll(
+          "compaction",
+          r ->
+              r.getHighWatermark() == UPDATES
+                  && r.getSegments() <= 2
+                  && r.getCompacted().getTombstones() == 0);
       topic.awaitEqualFiles();
       for (int broker : cluster.ids()) {
-        cluster.await("free space", CompactedTopic.WAIT_MILLIS, () -> topic.diskBytes(broker) < 3 * liveBytes + SEGMENT_BYTES);
-        System.out.printf("broker %d: %,d bytes on disk, %,d compacted, %,d live%n", broker, topic.diskBytes(broker), topic.status(broker).getCompacted().getBytes(), liveBytes);
+        cluster.await(
+            "free space",
+            CompactedTopic.WAIT_MILLIS,
+            () -> topic.diskBytes(broker) < 3 * liveBytes + SEGMENT_BYTES);
+        System.out.printf(
+            "broker %d: %,d bytes on disk, %,d compacted, %,d live%n",
+            broker,
+            topic.diskBytes(broker),
+            topic.status(broker).getCompacted().getBytes(),
+            liveBytes);
       }
       topic.assertLatestValues();
     }

@@ -15,6 +15,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.HashMap;
@@ -102,6 +103,9 @@ final class CommandPreparer {
     }
     TopicSettingsRules.checkName(create.getName());
     TopicSettingsRules.checkSettings(create.getSettings());
+    if (TopicSettingsRules.isCompacted(create.getSettings())) {
+      requireFeatureLevel("compaction");
+    }
     UUID id = Uuids.of(create.getId());
     MetadataState state = group.state();
     TopicEntry existing = state.topic(create.getName());
@@ -180,20 +184,29 @@ final class CommandPreparer {
     TopicChanges changes = TopicSettingsRules.completeChanges(topic.settings(), alter.getChanges());
     TopicSettingsRules.checkChanges(topic.settings(), changes);
     alter.setId(Uuids.toBytes(topic.id())).setChanges(changes);
+    if (changes.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE) {
+      requireFeatureLevel("compaction");
+    }
     if (changes.hasPartitions()) {
       prepareGrowth(topic, alter);
     }
   }
 
-  private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
+  private void requireFeatureLevel(String feature) {
     MetadataState state = group.state();
     if (state.featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
       throw new CommandRejectedException(
           ErrorCode.NOT_READY,
-          "adding partitions needs feature level %d, but the cluster is at %d; upgrade all brokers",
+          "%s needs feature level %d, but the cluster is at %d; upgrade all brokers",
+          feature,
           MetadataState.QUEUES_FEATURE_LEVEL,
           state.featureLevel());
     }
+  }
+
+  private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
+    requireFeatureLevel("adding partitions");
+    MetadataState state = group.state();
     int added = alter.getChanges().getPartitions() - topic.partitions().size();
     if (added > 0) {
       TopicSettings settings = topic.settings().toBuilder().setPartitions(added).build();

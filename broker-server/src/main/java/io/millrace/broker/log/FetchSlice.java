@@ -17,7 +17,8 @@ public final class FetchSlice {
   private final List<FileCache.Handle> handles;
   private final int bytes;
   private final long baseOffset;
-  private final long nextOffset; private final long records;
+  private final long nextOffset;
+  private final long records;
 
   private boolean released;
 
@@ -26,12 +27,14 @@ public final class FetchSlice {
       List<FileCache.Handle> handles,
       int bytes,
       long baseOffset,
-      long nextOffset, long records) {
+      long nextOffset,
+      long records) {
     this.regions = List.copyOf(regions);
     this.handles = handles;
     this.bytes = bytes;
     this.baseOffset = baseOffset;
-    this.nextOffset = nextOffset; this.records = records;
+    this.nextOffset = nextOffset;
+    this.records = records;
   }
 
   static FetchSlice empty(long offset) {
@@ -60,10 +63,15 @@ public final class FetchSlice {
     return nextOffset;
   }
 
-  /** Returns the number of records in the batches. After compaction, there are fewer records than offsets. */
-public long records() { return records; }
+  /**
+   * Returns the number of records in the batches. After compaction, there are fewer records than
+   * offsets.
+   */
+  public long records() {
+    return records;
+  }
 
-public void release() {
+  public void release() {
     if (released) {
       throw new IllegalStateException("The slice at offset " + baseOffset + " was released twice");
     }

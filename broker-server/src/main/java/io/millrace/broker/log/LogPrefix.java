@@ -1,12 +1,12 @@
 package io.millrace.broker.log;
 
 import io.millrace.broker.log.compacted.message.Chunk;
-import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -61,12 +61,25 @@ public final class LogPrefix {
     this.reader = reader;
   }
 
-  /** Describes all segments, oldest first, without I/O. The chunks of a compacted file replace the segments that it covers. */
+  /**
+   * Describes all segments, oldest first, without I/O. The chunks of a compacted file replace the
+   * segments that it covers.
+   */
   public List<SegmentStats> segments() {
     LogView view = state.view;
-    List<SegmentStats> stats = new ArrayList<>(); long compactedEnd = 0;
-for (Chunk chunk : state.compacted.chunks()) { compactedEnd = chunk.getEndOffset(); stats.add(new SegmentStats(chunk.getBaseOffset(), compactedEnd, chunk.getBytes(), chunk.getLogTimeMillis(), false)); }
-for (LogSegment segment : uncompacted(view, compactedEnd)) {
+    List<SegmentStats> stats = new ArrayList<>();
+    long compactedEnd = 0;
+    for (Chunk chunk : state.compacted.chunks()) {
+      compactedEnd = chunk.getEndOffset();
+      stats.add(
+          new SegmentStats(
+              chunk.getBaseOffset(),
+              compactedEnd,
+              chunk.getBytes(),
+              chunk.getLogTimeMillis(),
+              false));
+    }
+    for (LogSegment segment : uncompacted(view, compactedEnd)) {
       IndexEntry end = view.endOf(segment);
       boolean active = segment == view.active();
       long baseOffset = segment.name().baseOffset();
@@ -80,9 +93,15 @@ for (LogSegment segment : uncompacted(view, compactedEnd)) {
   public long recordBytes() {
     LogView view = state.view;
     CompactedInfo compacted = state.compacted.info();
-return compacted.getBytes() + uncompacted(view, compacted.getEndOffset()).stream().mapToLong(segment -> view.endOf(segment).recordBytes()).sum(); }
+    return compacted.getBytes()
+        + uncompacted(view, compacted.getEndOffset()).stream()
+            .mapToLong(segment -> view.endOf(segment).recordBytes())
+            .sum();
+  }
 
-private static List<LogSegment> uncompacted(LogView view, long compactedEnd) { return compactedEnd == 0 ? view.segments() : view.fromOffset(compactedEnd); }
+  private static List<LogSegment> uncompacted(LogView view, long compactedEnd) {
+    return compactedEnd == 0 ? view.segments() : view.fromOffset(compactedEnd);
+  }
 
   /**
    * Returns the log's first index after dropping all eligible segments. A closed segment is

@@ -1,14 +1,12 @@
 package io.millrace.broker.log;
 
-import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.HeaderIterator;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
-import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.batch.RecordCursor;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -21,7 +19,6 @@ import java.util.function.ToLongFunction;
  */
 final class LogReader {
 
-  
   private static final int HINTS = 16;
   private static final int INDEX_READ_ENTRIES = 64;
 
@@ -165,7 +162,8 @@ final class LogReader {
 
   static OffsetAndTimestamp firstRecord(ByteBuffer batch, long timestamp, long fromOffset) {
     try {
-      RecordCursor record = new RecordCursor(batch); while (record.next()) {
+      RecordCursor record = new RecordCursor(batch);
+      while (record.next()) {
         if (record.timestamp() >= timestamp && record.offset() >= fromOffset) {
           return new OffsetAndTimestamp(record.offset(), record.timestamp());
         }
@@ -173,7 +171,9 @@ final class LogReader {
       return null;
     } catch (InvalidBatchException e) {
       // Older releases stored records unvalidated. Point at the batch and let the client report it.
-      return new OffsetAndTimestamp(Math.max(BatchHeader.baseOffset(batch, 0), fromOffset), BatchHeader.maxTimestamp(batch, 0));
+      return new OffsetAndTimestamp(
+          Math.max(BatchHeader.baseOffset(batch, 0), fromOffset),
+          BatchHeader.maxTimestamp(batch, 0));
     }
   }
 }

@@ -1,9 +1,9 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.FileCache;
 import io.millrace.broker.io.PendingIo;
+import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.broker.log.segment.SegmentName;
@@ -24,7 +24,8 @@ final class LogState implements CompactedPrefix.Owner {
   final Path directory;
   final LogIdentity identity;
   final LogListener listener;
-  final FileCache files; final CompactedPrefix compacted;
+  final FileCache files;
+  final CompactedPrefix compacted;
   final PendingIo pendingIo = new PendingIo();
 
   /** Held while old segments are dropped or deleted. */
@@ -64,9 +65,14 @@ final class LogState implements CompactedPrefix.Owner {
     this.identity = identity;
     this.config = config;
     this.listener = listener;
-    this.files = new FileCache(disk, MAX_IDLE_FILES); this.compacted = new CompactedPrefix(disk, directory, identity, this); }
+    this.files = new FileCache(disk, MAX_IDLE_FILES);
+    this.compacted = new CompactedPrefix(disk, directory, identity, this);
+  }
 
-@Override public long firstIndex() { return view.firstIndex(); }
+  @Override
+  public long firstIndex() {
+    return view.firstIndex();
+  }
 
   LogSegment newSegment(SegmentName name) {
     return new LogSegment(files, directory, name);
@@ -98,10 +104,16 @@ final class LogState implements CompactedPrefix.Owner {
     }
   }
 
-  @Override public void forceDirectorySync() throws LogFailedException {
-try { disk.syncDirectory(directory); } catch (IOException e) { throw fail("fsync of the directory", e); } }
+  @Override
+  public void forceDirectorySync() throws LogFailedException {
+    try {
+      disk.syncDirectory(directory);
+    } catch (IOException e) {
+      throw fail("fsync of the directory", e);
+    }
+  }
 
-boolean failed() {
+  boolean failed() {
     return failure.get() != null;
   }
 

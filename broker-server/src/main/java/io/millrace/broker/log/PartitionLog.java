@@ -1,10 +1,9 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.log.compacted.CompactedPrefix;
-import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.io.Quarantine;
+import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.EpochTable;
@@ -13,6 +12,7 @@ import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
@@ -54,7 +54,14 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
 
     // The previous process may have died before it synced the name of the newest file.
     state.directoryDirty = syncer.isDirty();
-    try { if (recovered.needsSync() || state.config.fsync() != FsyncPolicy.OS) { syncer.sync(); } state.compacted.load(logEndOffset()); } catch (LogFailedException e) { throw new LogFailedException(e.getMessage(), e, recovered.recoveryPoint()); }
+    try {
+      if (recovered.needsSync() || state.config.fsync() != FsyncPolicy.OS) {
+        syncer.sync();
+      }
+      state.compacted.load(logEndOffset());
+    } catch (LogFailedException e) {
+      throw new LogFailedException(e.getMessage(), e, recovered.recoveryPoint());
+    }
   }
 
   /**
@@ -79,7 +86,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     try {
       return new PartitionLog(state, hint);
     } catch (IOException | RuntimeException e) {
-      state.compacted.close(); state.files.closeAll();
+      state.compacted.close();
+      state.files.closeAll();
       throw e;
     }
   }
@@ -148,7 +156,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
             } catch (CorruptIndexException e) {
               rebuildIndex(e.segment());
               truncator.truncateSuffix(lastIndexKept);
-            } state.compacted.truncateTo(logEndOffset());
+            }
+            state.compacted.truncateTo(logEndOffset());
           }
         });
   }
@@ -169,7 +178,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
           "reset",
           () -> {
             prefix.deleteDropped(0, 0, 0); // Recovery would mistake these files for live segments.
-            state.compacted.discard(quarantine); truncator.reset(new SegmentName(nextOffset, nextIndex), quarantine);
+            state.compacted.discard(quarantine);
+            truncator.reset(new SegmentName(nextOffset, nextIndex), quarantine);
           });
     }
     return quarantine.directory();
@@ -213,26 +223,34 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     return slice == null ? FetchSlice.empty(offset) : slice;
   }
 
-  /** Like {@link #slice}, for the compacted file. Returns null if the file does not cover the offset. The checksums are verified, and the first batch may exceed both limits. */
-public FetchSlice sliceCompacted(long offset, long maxRecords, int maxBytes) throws IOException {
-  if (offset >= state.compacted.info().getEndOffset()) { return null; }
-  return state.compacted.read(file -> new CompactedReader().slice(file, offset, maxRecords, maxBytes));
-}
+  /**
+   * Like {@link #slice}, for the compacted file. Returns null if the file does not cover the
+   * offset. The checksums are verified, and the first batch may exceed both limits.
+   */
+  public FetchSlice sliceCompacted(long offset, long maxRecords, int maxBytes) throws IOException {
+    if (offset >= state.compacted.info().getEndOffset()) {
+      return null;
+    }
+    return state.compacted.read(
+        file -> new CompactedReader().slice(file, offset, maxRecords, maxBytes));
+  }
 
-/**
- * Verifies about {@code maxBytes} of the compacted file, starting at an offset.
- *
- * @return the offset to continue from, or -1 if nothing was left to verify
- */
-public long verifyCompacted(long offset, int maxBytes) throws IOException {
-  long from = Math.max(offset, state.compacted.info().getStartOffset());
-  FetchSlice slice = sliceCompacted(from, Long.MAX_VALUE, maxBytes);
-  if (slice == null) { return -1; }
-  slice.release();
-  return slice.nextOffset();
-}
+  /**
+   * Verifies about {@code maxBytes} of the compacted file, starting at an offset.
+   *
+   * @return the offset to continue from, or -1 if nothing was left to verify
+   */
+  public long verifyCompacted(long offset, int maxBytes) throws IOException {
+    long from = Math.max(offset, state.compacted.info().getStartOffset());
+    FetchSlice slice = sliceCompacted(from, Long.MAX_VALUE, maxBytes);
+    if (slice == null) {
+      return -1;
+    }
+    slice.release();
+    return slice.nextOffset();
+  }
 
-/** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
+  /** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
   public long endOffsetAt(long index) throws IOException {
     Long offset =
         lookUp(
@@ -283,9 +301,14 @@ public long verifyCompacted(long offset, int maxBytes) throws IOException {
   public OffsetAndTimestamp offsetForTimestamp(
       long timestampMillis, long fromOffset, long endOffset) throws IOException {
     long uncompacted = Math.max(fromOffset, state.compacted.info().getEndOffset());
-OffsetAndTimestamp found = state.compacted.read(file -> new CompactedReader().offsetForTimestamp(file, timestampMillis, fromOffset));
-if (found != null) { return found.offset() < endOffset ? found : null; }
-return lookUp(view -> LogReader.offsetForTimestamp(view, timestampMillis, uncompacted, endOffset));
+    OffsetAndTimestamp found =
+        state.compacted.read(
+            file -> new CompactedReader().offsetForTimestamp(file, timestampMillis, fromOffset));
+    if (found != null) {
+      return found.offset() < endOffset ? found : null;
+    }
+    return lookUp(
+        view -> LogReader.offsetForTimestamp(view, timestampMillis, uncompacted, endOffset));
   }
 
   /** Runs a lookup, rebuilding each corrupt index once. Returns null if the log is closed. */
@@ -397,16 +420,20 @@ return lookUp(view -> LogReader.offsetForTimestamp(view, timestampMillis, uncomp
   }
 
   /** Returns the records that compaction has moved out of the segments. */
-public CompactedPrefix compacted() { return state.compacted; }
+  public CompactedPrefix compacted() {
+    return state.compacted;
+  }
 
-/** Like {@link #logStartOffset}, but includes the compacted file if the segments continue it. */
-public long firstStoredOffset() {
-  long segmentsStart = logStartOffset();
-  CompactedInfo compacted = state.compacted.info();
-  return compacted.getEndOffset() < segmentsStart ? segmentsStart : Math.min(segmentsStart, compacted.getStartOffset());
-}
+  /** Like {@link #logStartOffset}, but includes the compacted file if the segments continue it. */
+  public long firstStoredOffset() {
+    long segmentsStart = logStartOffset();
+    CompactedInfo compacted = state.compacted.info();
+    return compacted.getEndOffset() < segmentsStart
+        ? segmentsStart
+        : Math.min(segmentsStart, compacted.getStartOffset());
+  }
 
-/** Returns the retention operations of this log. */
+  /** Returns the retention operations of this log. */
   public LogPrefix prefix() {
     return prefix;
   }
@@ -416,10 +443,15 @@ public long firstStoredOffset() {
     return state.pendingIo;
   }
 
-  /** Returns the size of the compacted records and all segment files, including those awaiting deletion. */
+  /**
+   * Returns the size of the compacted records and all segment files, including those awaiting
+   * deletion.
+   */
   public long sizeBytes() {
     LogView view = state.view;
-    return view.segments().stream().mapToLong(view::fileBytes).sum() + prefix.droppedBytes() + state.compacted.info().getBytes();
+    return view.segments().stream().mapToLong(view::fileBytes).sum()
+        + prefix.droppedBytes()
+        + state.compacted.info().getBytes();
   }
 
   /** Returns a snapshot of the segment files, oldest first. */
@@ -460,9 +492,15 @@ public long firstStoredOffset() {
 
   /** Syncs and closes the log. Later reads return nothing, but unreleased slices stay valid. */
   @Override
-  public void close() throws IOException { try { closeSegments(); } finally { state.compacted.close(); } }
+  public void close() throws IOException {
+    try {
+      closeSegments();
+    } finally {
+      state.compacted.close();
+    }
+  }
 
-private void closeSegments() throws IOException {
+  private void closeSegments() throws IOException {
     synchronized (state.deleteLock) {
       synchronized (state.appendLock) {
         synchronized (state.syncLock) {

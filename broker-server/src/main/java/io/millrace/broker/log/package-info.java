@@ -14,7 +14,7 @@
  *   <li>{@code LogRecovery} to open the log and truncate a torn tail after a crash.
  * </ul>
  *
- * <p>The file formats are in {@code segment}. A first reading can skip {@code compacted}, {@code inspect} and {@code
- * repair}.
+ * <p>The file formats are in {@code segment}. A first reading can skip {@code compacted}, {@code
+ * inspect} and {@code repair}.
  */
 package io.millrace.broker.log;

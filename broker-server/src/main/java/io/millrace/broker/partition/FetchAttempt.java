@@ -132,7 +132,13 @@ final class FetchAttempt {
     PartitionLog log = target.partition().log();
     long position = target.position();
     long end = position + Math.min(maxRecords, readableEnd - position);
-    int byteLimit = (int) Math.min(target.maxBytes(), maxBytes); try { FetchSlice compacted = log.sliceCompacted(position, maxRecords, byteLimit); if (compacted != null) { return compacted; } if (target.unreadableOffset() >= 0) {
+    int byteLimit = (int) Math.min(target.maxBytes(), maxBytes);
+    try {
+      FetchSlice compacted = log.sliceCompacted(position, maxRecords, byteLimit);
+      if (compacted != null) {
+        return compacted;
+      }
+      if (target.unreadableOffset() >= 0) {
         log.verifyBatchAt(target.unreadableOffset());
       }
       FetchSlice slice = log.slice(position, end, byteLimit);

@@ -21,9 +21,9 @@ import java.util.List;
  *   125        7          3      the next batch   125 + 3 = 128        (14 more were processed)
  * </pre>
  *
- * <p>A client that obeys {@code deliverUpTo} needs no accounting of its own, unless compaction has left gaps in the offsets. The Java client shares
- * one limit among several brokers, so it ignores {@code deliverUpTo} and enforces the limit itself,
- * in {@code FairCredit}.
+ * <p>A client that obeys {@code deliverUpTo} needs no accounting of its own, unless compaction has
+ * left gaps in the offsets. The Java client shares one limit among several brokers, so it ignores
+ * {@code deliverUpTo} and enforces the limit itself, in {@code FairCredit}.
  */
 final class FetchCredit {
 

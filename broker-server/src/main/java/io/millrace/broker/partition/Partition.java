@@ -62,9 +62,9 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** A clean point, and an entry at which it was in effect. */
-private record CleanPointAt(CleanPoint point, long index, long term) {}
+  private record CleanPointAt(CleanPoint point, long index, long term) {}
 
-private final PartitionId id;
+  private final PartitionId id;
   private final PartitionEnvironment environment;
   private final RaftGroup raft;
   private final PartitionLog log;
@@ -82,7 +82,9 @@ private final PartitionId id;
   private volatile long logStartOffset;
   private volatile long logTime;
   private volatile long appliedBytes;
-  private volatile long leaderTerm; private volatile CleanPointAt cleanPoint = new CleanPointAt(CleanPoint.getDefaultInstance(), 0, 0);
+  private volatile long leaderTerm;
+  private volatile CleanPointAt cleanPoint =
+      new CleanPointAt(CleanPoint.getDefaultInstance(), 0, 0);
 
   // Used only by the apply thread.
   private long appliedTerm;
@@ -215,12 +217,16 @@ private final PartitionId id;
   }
 
   /** On the leader, tells all replicas to compact up to a point at or below the high watermark. */
-public void proposeCleanPoint(CleanPoint point) { sequencer.proposeCleanPoint(point, this::logIfFailed); }
+  public void proposeCleanPoint(CleanPoint point) {
+    sequencer.proposeCleanPoint(point, this::logIfFailed);
+  }
 
-/** Sets whether records without a key are rejected, as they are on a compacted topic. */
-public void requireKeys(boolean required) { sequencer.requireKeys(required); }
+  /** Sets whether records without a key are rejected, as they are on a compacted topic. */
+  public void requireKeys(boolean required) {
+    sequencer.requireKeys(required);
+  }
 
-private void logIfFailed(PartitionError error) {
+  private void logIfFailed(PartitionError error) {
     if (error != null) {
       LOG.debug("Did not append a control entry to {}", error.message());
     }
@@ -268,7 +274,9 @@ private void logIfFailed(PartitionError error) {
           : new OffsetResult(null, found.offset(), found.timestampMillis());
     } catch (IOException e) {
       return OffsetResult.of(id.error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e), -1);
-    } catch (CorruptLogException e) { return OffsetResult.of(readFailed(logStartOffset(), e), -1); }
+    } catch (CorruptLogException e) {
+      return OffsetResult.of(readFailed(logStartOffset(), e), -1);
+    }
   }
 
   /**
@@ -406,7 +414,10 @@ private void logIfFailed(PartitionError error) {
     } else if (entry instanceof ControlEntry.Barrier barrier) {
       state.addBarrier(barrier.partitionCount());
       sequencer.barrierApplied(barriers().newest());
-    } else if (entry instanceof ControlEntry.Clean clean) { state.advanceCleanPoint(clean.point()); cleanPoint = new CleanPointAt(state.cleanPoint(), index, appliedTerm); } else if (entry instanceof ControlEntry.ProducerExpire expire) {
+    } else if (entry instanceof ControlEntry.Clean clean) {
+      state.advanceCleanPoint(clean.point());
+      cleanPoint = new CleanPointAt(state.cleanPoint(), index, appliedTerm);
+    } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
     sequencer.controlApplied(index, local);
@@ -489,7 +500,8 @@ private void logIfFailed(PartitionError error) {
     if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
-    extension.restore(state.restore(image)); cleanPoint = new CleanPointAt(state.cleanPoint(), index, term);
+    extension.restore(state.restore(image));
+    cleanPoint = new CleanPointAt(state.cleanPoint(), index, term);
     sequencer.barrierApplied(barriers().newest());
     appliedTerm = term;
     highWatermark = state.nextOffset();
@@ -581,10 +593,16 @@ private void logIfFailed(PartitionError error) {
     return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
   }
 
-  /** Returns the latest clean point, or null until its entry is written locally. Until then, the local log may still hold uncommitted records below the point. */
-public CleanPoint cleanPoint() { CleanPointAt at = cleanPoint; return at.index < log.firstIndex() || log.termAt(at.index) == at.term ? at.point : null; }
+  /**
+   * Returns the latest clean point, or null until its entry is written locally. Until then, the
+   * local log may still hold uncommitted records below the point.
+   */
+  public CleanPoint cleanPoint() {
+    CleanPointAt at = cleanPoint;
+    return at.index < log.firstIndex() || log.termAt(at.index) == at.term ? at.point : null;
+  }
 
-/** Returns the first readable offset. */
+  /** Returns the first readable offset. */
   public long logStartOffset() {
     return Math.max(logStartOffset, log.firstStoredOffset());
   }

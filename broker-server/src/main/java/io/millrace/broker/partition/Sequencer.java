@@ -1,6 +1,5 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -10,6 +9,7 @@ import io.millrace.broker.state.Decision;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.message.BarrierEntry;
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -73,9 +73,9 @@ final class Sequencer {
   /** Written under the state lock. Read without it to reject batches early. */
   private volatile State state = State.NOT_LEADING;
 
-private volatile boolean keysRequired;
+  private volatile boolean keysRequired;
 
-Sequencer(
+  Sequencer(
       PartitionId id,
       PartitionSettings settings,
       PartitionEnvironment environment,
@@ -115,7 +115,8 @@ Sequencer(
     // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
     long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
     try {
-      BatchValidator.validate(batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now).requireKeys(keysRequired));
+      BatchValidator.validate(
+          batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now).requireKeys(keysRequired));
       return null;
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());
@@ -137,9 +138,11 @@ Sequencer(
     command(entry, true, null, done);
   }
 
-  void proposeCleanPoint(CleanPoint point, Consumer<PartitionError> done) { command(ControlBatch.encode(ControlType.CLEAN_POINT, point), false, null, done); }
+  void proposeCleanPoint(CleanPoint point, Consumer<PartitionError> done) {
+    command(ControlBatch.encode(ControlType.CLEAN_POINT, point), false, null, done);
+  }
 
-/**
+  /**
    * Appends a batch of consumer-group commands (claims and offset commits) to the Raft log.
    *
    * @param outcomes receives each command's outcome before {@code done} is called
@@ -574,9 +577,11 @@ Sequencer(
     }
   }
 
-  void requireKeys(boolean required) { keysRequired = required; }
+  void requireKeys(boolean required) {
+    keysRequired = required;
+  }
 
-void setMaxPartitionBytes(long maxBytes) {
+  void setMaxPartitionBytes(long maxBytes) {
     synchronized (stateLock) {
       inFlight.setMaxPartitionBytes(maxBytes);
     }

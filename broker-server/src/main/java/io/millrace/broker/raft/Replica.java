@@ -49,9 +49,9 @@ public final class Replica implements RaftGroup {
   private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   /** Shorter than the retry delay of a repair, so that a failing one cannot block compaction. */
-private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
+  private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-private final RaftContext context;
+  private final RaftContext context;
   private final ReplicaSpec spec;
   private final PartitionLog log;
   private final Consumer<String> onFailure;
@@ -66,7 +66,8 @@ private final RaftContext context;
   private StateMachineBridge bridge;
   private PrefixTruncator truncator;
   private volatile int leader;
-  private volatile long leaderTerm; private volatile long copiedUntilNanos = System.nanoTime();
+  private volatile long leaderTerm;
+  private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
       RaftContext context,
@@ -533,12 +534,16 @@ private final RaftContext context;
   }
 
   /** Records that another broker has fetched data for a repair. */
-public void markCopied() { copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS; }
+  public void markCopied() {
+    copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS;
+  }
 
-/** Returns whether a repair on another broker is copying from this replica. */
-public boolean isBeingCopied() { return System.nanoTime() - copiedUntilNanos < 0; }
+  /** Returns whether a repair on another broker is copying from this replica. */
+  public boolean isBeingCopied() {
+    return System.nanoTime() - copiedUntilNanos < 0;
+  }
 
-boolean isLeaderless() {
+  boolean isLeaderless() {
     return leader == 0 && !isLeader();
   }
 

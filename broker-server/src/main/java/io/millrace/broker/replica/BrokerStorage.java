@@ -1,6 +1,5 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -8,6 +7,7 @@ import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.log.segment.SegmentName;
@@ -67,7 +67,10 @@ public final class BrokerStorage {
           SegmentHeader.read(file, name.log(directory));
         }
       }
-    if (disk.exists(directory.resolve(CompactedFile.NAME))) { new CompactedFile(disk, directory.resolve(CompactedFile.NAME)).close(); } } catch (LogFormatException e) {
+      if (disk.exists(directory.resolve(CompactedFile.NAME))) {
+        new CompactedFile(disk, directory.resolve(CompactedFile.NAME)).close();
+      }
+    } catch (LogFormatException e) {
       throw new DataDirectoryException(e.getMessage());
     } catch (IOException e) {
       // One unreadable replica must not stop the broker. It reports the error when it starts.

@@ -1,12 +1,12 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -215,7 +215,13 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()),
         new PartitionFactory(
             new RaftGroupId(id.topicId(), id.partition()),
-            (group, log) -> { var partition = new Partition(partitionId, settings, environment, group, log); TopicEntry current = metadata.state().topic(id.topicId()); partition.requireKeys(current != null && TopicSettingsRules.isCompacted(current.settings())); return partition; },
+            (group, log) -> {
+              var partition = new Partition(partitionId, settings, environment, group, log);
+              TopicEntry current = metadata.state().topic(id.topicId());
+              partition.requireKeys(
+                  current != null && TopicSettingsRules.isCompacted(current.settings()));
+              return partition;
+            },
             leaders,
             serving,
             () -> changed.accept(id.groupName())));

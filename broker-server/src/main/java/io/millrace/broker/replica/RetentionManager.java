@@ -1,10 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.DiskSpace;
@@ -12,6 +11,7 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.RetentionPolicy;
 import io.millrace.broker.raft.DeleteDelay;
 import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.util.Map;
@@ -27,8 +27,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Enforces retention, periodically and whenever a log changes. Leaders advance the replicated log
  * start offset according to the topic's limits. Every replica then deletes its segments below that
- * offset, and those that it has compacted. Each check also applies the current topic settings. A failed check is retried at the next
- * interval.
+ * offset, and those that it has compacted. Each check also applies the current topic settings. A
+ * failed check is retried at the next interval.
  *
  * <p>Threading: checks run on one dedicated thread. {@link #wake} is thread-safe and non-blocking.
  */
@@ -48,7 +48,8 @@ public final class RetentionManager implements AutoCloseable {
 
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
-  private final MetadataService metadata; private final CompactionManager compaction;
+  private final MetadataService metadata;
+  private final CompactionManager compaction;
   private final int checkMillis;
   private final int deleteDelayMillis;
   private final Supplier<DiskSpace.Level> diskLevel;
@@ -67,11 +68,13 @@ public final class RetentionManager implements AutoCloseable {
       LocalPartitions partitions,
       ReplicaManager replicas,
       MetadataService metadata,
-      CompactionManager compaction, BrokerConfig config,
+      CompactionManager compaction,
+      BrokerConfig config,
       Supplier<DiskSpace.Level> diskLevel) {
     this.partitions = partitions;
     this.replicas = replicas;
-    this.metadata = metadata; this.compaction = compaction;
+    this.metadata = metadata;
+    this.compaction = compaction;
     this.checkMillis = config.get(BrokerConfig.RETENTION_CHECK_INTERVAL_MILLIS);
     this.deleteDelayMillis = config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS);
     this.diskLevel = diskLevel;
@@ -150,11 +153,17 @@ public final class RetentionManager implements AutoCloseable {
       partition.replicateLocalLogStart();
     }
     TopicSettings settings = topic.settings();
-    replica.log().prefix().segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
+    replica
+        .log()
+        .prefix()
+        .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
     partition.setMaxBytes(settings.getMaxPartitionBytes());
     partition.applyRetention(
         new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
-    long compactedOffset = compaction.check(replica, partition, settings); long dueMillis = replica.deleteBelow(Math.max(partition.logStartOffset(), compactedOffset),
+    long compactedOffset = compaction.check(replica, partition, settings);
+    long dueMillis =
+        replica.deleteBelow(
+            Math.max(partition.logStartOffset(), compactedOffset),
             delayFor(settings, deleteDelayMillis, diskLevel.get()),
             () -> wake(group));
     if (dueMillis < checkMillis) {
@@ -178,7 +187,9 @@ public final class RetentionManager implements AutoCloseable {
 
   /** Stops the thread, waiting up to ten seconds for a running check. */
   @Override
-  public void close() { compaction.close(); thread.shutdown();
+  public void close() {
+    compaction.close();
+    thread.shutdown();
     try {
       if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
         LOG.warn(

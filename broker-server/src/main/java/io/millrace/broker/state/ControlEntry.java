@@ -32,9 +32,9 @@ public sealed interface ControlEntry {
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}
 
   /** Replaces the clean point, which tells the replicas how far to compact. */
-record Clean(CleanPoint point) implements ControlEntry {}
+  record Clean(CleanPoint point) implements ControlEntry {}
 
-/** Consumer-group commands, to be applied in order. */
+  /** Consumer-group commands, to be applied in order. */
   record Groups(List<GroupCommand> commands) implements ControlEntry {}
 
   /** An entry that the partition passes to its extension. */
@@ -64,7 +64,8 @@ record Clean(CleanPoint point) implements ControlEntry {}
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
         case QUEUE -> new Extension(record.value());
-        case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value())); case CONF, NO_OP -> new Neutral(record.type());
+        case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value()));
+        case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.
         case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA -> throw unknown(record);
       };

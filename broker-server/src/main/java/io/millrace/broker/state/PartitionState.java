@@ -28,7 +28,8 @@ public final class PartitionState<H> {
   private volatile Barriers barriers = Barriers.NONE;
   private long nextOffset;
   private long logStartOffset;
-  private long logTime; private CleanPoint cleanPoint = CleanPoint.getDefaultInstance();
+  private long logTime;
+  private CleanPoint cleanPoint = CleanPoint.getDefaultInstance();
 
   public PartitionState(ProducerTable<H> producers, ConsumerGroupTable groups) {
     this.producers = producers;
@@ -74,13 +75,19 @@ public final class PartitionState<H> {
     logTime = Math.max(logTime, millis);
   }
 
-  public CleanPoint cleanPoint() { return cleanPoint; }
+  public CleanPoint cleanPoint() {
+    return cleanPoint;
+  }
 
-/** Ignores a point that was derived from an outdated one and would move backwards. */
-public void advanceCleanPoint(CleanPoint point) {
- if (point.getEndOffset() >= cleanPoint.getEndOffset() && point.getTombstoneHorizon() >= cleanPoint.getTombstoneHorizon()) { cleanPoint = point; } }
+  /** Ignores a point that was derived from an outdated one and would move backwards. */
+  public void advanceCleanPoint(CleanPoint point) {
+    if (point.getEndOffset() >= cleanPoint.getEndOffset()
+        && point.getTombstoneHorizon() >= cleanPoint.getTombstoneHorizon()) {
+      cleanPoint = point;
+    }
+  }
 
-public void advanceLogStart(long offset) {
+  public void advanceLogStart(long offset) {
     if (offset > nextOffset) {
       throw new IllegalStateException(
           "log start offset " + offset + " would exceed the high watermark " + nextOffset);
@@ -104,7 +111,11 @@ public void advanceLogStart(long offset) {
 
   /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
   public ByteString toImage(ByteString extension) {
-    PartitionImage.Builder image = PartitionImage.newBuilder(); if (cleanPoint.getEndOffset() > 0) { image.setCleanPoint(cleanPoint); } return image
+    PartitionImage.Builder image = PartitionImage.newBuilder();
+    if (cleanPoint.getEndOffset() > 0) {
+      image.setCleanPoint(cleanPoint);
+    }
+    return image
         .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
         .setNextOffset(nextOffset)
         .addAllBarriers(barriers.list())
@@ -138,7 +149,8 @@ public void advanceLogStart(long offset) {
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList());
     logStartOffset = image.getLogStartOffset();
-    logTime = image.getLogTimeMillis(); cleanPoint = image.getCleanPoint();
+    logTime = image.getLogTimeMillis();
+    cleanPoint = image.getCleanPoint();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
     return image.getExtension();

@@ -30,8 +30,8 @@ public final class BatchValidator {
    * @param maxTimestamp the latest allowed record timestamp, in epoch milliseconds
    * @param maxRecords the maximum number of records in a batch
    * @param keysRequired whether the topic is compacted
- */
- public record Limits(long maxTimestamp, int maxRecords, boolean keysRequired) {
+   */
+  public record Limits(long maxTimestamp, int maxRecords, boolean keysRequired) {
 
     public static final long DAY_MILLIS = 24 * 60 * 60 * 1000L;
 
@@ -39,9 +39,12 @@ public final class BatchValidator {
 
     /** Allows timestamps up to one day ahead of the given time. */
     public static Limits at(long nowMillis) {
-      return new Limits(nowMillis + DAY_MILLIS, DEFAULT_MAX_RECORDS, false); }
+      return new Limits(nowMillis + DAY_MILLIS, DEFAULT_MAX_RECORDS, false);
+    }
 
-public Limits requireKeys(boolean required) { return new Limits(maxTimestamp, maxRecords, required); }
+    public Limits requireKeys(boolean required) {
+      return new Limits(maxTimestamp, maxRecords, required);
+    }
   }
 
   /**
@@ -73,7 +76,8 @@ public Limits requireKeys(boolean required) { return new Limits(maxTimestamp, ma
       maxTimestamp =
           checkRecords(
               header,
-              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES), limits);
+              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES),
+              limits);
     } catch (InvalidBatchException e) {
       throw invalid(e.getMessage());
     } catch (MillraceException e) {
@@ -112,7 +116,10 @@ public Limits requireKeys(boolean required) { return new Limits(maxTimestamp, ma
       if (offsetDelta != i) {
         throw in.error("record " + i + " has offset delta " + offsetDelta);
       }
-      int keyBytes = in.skipBytes(true); if (keyBytes < 0 && limits.keysRequired()) { throw invalid("record " + i + " of the batch has no key, which a compacted topic requires"); }
+      int keyBytes = in.skipBytes(true);
+      if (keyBytes < 0 && limits.keysRequired()) {
+        throw invalid("record " + i + " of the batch has no key, which a compacted topic requires");
+      }
       in.skipBytes(true); // value
       in.skipHeaders();
       in.endRecord();

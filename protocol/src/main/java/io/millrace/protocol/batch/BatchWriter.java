@@ -29,7 +29,8 @@ public final class BatchWriter {
   private byte[] buf;
   private int end = BatchHeader.SIZE;
   private int recordCount;
-  private int lastOffsetDelta; private long baseTimestamp = BatchHeader.NO_TIMESTAMP;
+  private int lastOffsetDelta;
+  private long baseTimestamp = BatchHeader.NO_TIMESTAMP;
   private long maxTimestamp = BatchHeader.NO_TIMESTAMP;
   private boolean built;
 
@@ -68,8 +69,10 @@ public final class BatchWriter {
    */
   public boolean tryAppend(
       long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<Header> headers) {
-int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull, headers));
-    if (at < 0) { return false; }
+    int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull, headers));
+    if (at < 0) {
+      return false;
+    }
     at = writeBytes(at, keyOrNull);
     at = writeBytes(at, valueOrNull);
     at = Varints.write(buf, at, headers.size());
@@ -78,7 +81,9 @@ int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull
       at = writeString(at, header.key());
       at = writeBytes(at, header.value());
     }
-    if (at != end) { throw new IllegalStateException("the record ends at " + at + ", not " + end); }
+    if (at != end) {
+      throw new IllegalStateException("the record ends at " + at + ", not " + end);
+    }
     return true;
   }
 
@@ -90,7 +95,9 @@ int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull
   public boolean tryAppend(RecordCursor record, int offsetDelta) {
     ByteBuffer content = record.content();
     int at = beginRecord(record.timestamp(), offsetDelta, content.remaining());
-    if (at >= 0) { content.get(buf, at, content.remaining()); }
+    if (at >= 0) {
+      content.get(buf, at, content.remaining());
+    }
     return at >= 0;
   }
 
@@ -98,28 +105,43 @@ int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull
   public static ByteBuffer emptyBatch(int offsets) {
     BatchWriter writer = new BatchWriter(Compression.NONE, BatchHeader.SIZE);
     writer.lastOffsetDelta = offsets - 1;
-    return writer.finish(writer.buf, BatchHeader.SIZE, Compression.NONE, BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+    return writer.finish(
+        writer.buf,
+        BatchHeader.SIZE,
+        Compression.NONE,
+        BatchHeader.NO_PRODUCER_ID,
+        BatchHeader.NO_PRODUCER_EPOCH,
+        BatchHeader.NO_SEQUENCE);
   }
 
-  /** Adds a record and returns the position for its key, value and headers, or -1 if it does not fit. */
+  /**
+   * Adds a record and returns the position for its key, value and headers, or -1 if it does not
+   * fit.
+   */
   private int beginRecord(long timestamp, int offsetDelta, long contentBytes) {
     checkOpen();
     if (timestamp < BatchHeader.NO_TIMESTAMP) {
-      throw new IllegalArgumentException("record timestamp " + timestamp + " must be -1 (none) or non-negative");
+      throw new IllegalArgumentException(
+          "record timestamp " + timestamp + " must be -1 (none) or non-negative");
     }
     long timestampDelta = recordCount == 0 ? 0 : timestamp - baseTimestamp;
     long body = 1L + Varints.size(timestampDelta) + Varints.size(offsetDelta) + contentBytes;
     long newEnd = end + Varints.size(body) + body;
-    if (recordCount > 0 && (newEnd > maxBytes || recordCount == MAX_RECORDS)) { return -1; }
+    if (recordCount > 0 && (newEnd > maxBytes || recordCount == MAX_RECORDS)) {
+      return -1;
+    }
     if (newEnd > LARGEST_ARRAY) {
-      throw new IllegalArgumentException("record of " + body + " bytes does not fit into a batch of 2 GiB");
+      throw new IllegalArgumentException(
+          "record of " + body + " bytes does not fit into a batch of 2 GiB");
     }
     ensureCapacity((int) newEnd);
     int at = Varints.write(buf, end, (int) body);
     buf[at++] = 0;
     at = Varints.write(buf, at, timestampDelta);
     at = Varints.write(buf, at, offsetDelta);
-    if (recordCount == 0) { baseTimestamp = timestamp; }
+    if (recordCount == 0) {
+      baseTimestamp = timestamp;
+    }
     maxTimestamp = Math.max(maxTimestamp, timestamp);
     lastOffsetDelta = offsetDelta;
     end = (int) newEnd;
@@ -216,11 +238,8 @@ int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull
     }
   }
 
-  private static long contentBytes(
-      byte[] key,
-      byte[] value,
-      List<Header> headers) {
-    long bytes =  fieldBytes(key) + fieldBytes(value);
+  private static long contentBytes(byte[] key, byte[] value, List<Header> headers) {
+    long bytes = fieldBytes(key) + fieldBytes(value);
     bytes += Varints.size(headers.size());
     for (int i = 0; i < headers.size(); i++) {
       Header header = headers.get(i);

@@ -16,7 +16,7 @@ public enum ControlType {
   TIME(1003),
   LOG_START(1004),
   /** Tells all replicas how far to compact. */
-CLEAN_POINT(1005),
+  CLEAN_POINT(1005),
   CLAIM(1006),
   COMMIT(1007),
   GROUP_DELETE(1008),

@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
+
 /**
  * Iterates over the records of a batch without copying them, so that a broker can filter records in
  * bounded memory and pass them unchanged to a {@link BatchWriter}. Not thread-safe.
@@ -22,14 +23,18 @@ public final class RecordCursor {
   /** Starts before the first record of a batch whose checksum the caller has verified. */
   public RecordCursor(ByteBuffer batch) throws InvalidBatchException {
     header = BatchChecks.header(batch);
-    records = Codecs.decompress(header, BatchChecks.records(batch), BatchValidator.MAX_DECOMPRESSED_BYTES);
+    records =
+        Codecs.decompress(
+            header, BatchChecks.records(batch), BatchValidator.MAX_DECOMPRESSED_BYTES);
     parser = new RecordParser(records, header, ErrorCode.UNREADABLE_BATCH);
     remaining = header.recordCount();
   }
 
   /** Moves to the next record. Returns false at the end of the batch. */
   public boolean next() throws InvalidBatchException {
-    if (remaining == 0) { return false; }
+    if (remaining == 0) {
+      return false;
+    }
     remaining--;
     parser.beginRecord();
     parser.readByte();
@@ -44,19 +49,31 @@ public final class RecordCursor {
     return true;
   }
 
-  public long offset() { return offset; }
+  public long offset() {
+    return offset;
+  }
 
   /** Returns epoch milliseconds, or -1 for none. */
-  public long timestamp() { return timestamp; }
+  public long timestamp() {
+    return timestamp;
+  }
 
   /** Returns a new view of the key, or null. */
-  public ByteBuffer key() { return key == null ? null : key.duplicate(); }
+  public ByteBuffer key() {
+    return key == null ? null : key.duplicate();
+  }
 
   /** Returns whether the record has a key and a null value. */
-  public boolean isTombstone() { return key != null && !hasValue; }
+  public boolean isTombstone() {
+    return key != null && !hasValue;
+  }
 
   /** Returns a new view of the encoded key, value and headers. */
-  public ByteBuffer content() { return records.slice(contentStart, records.position() - contentStart); }
+  public ByteBuffer content() {
+    return records.slice(contentStart, records.position() - contentStart);
+  }
 
-  public Compression compression() { return header.compression(); }
+  public Compression compression() {
+    return header.compression();
+  }
 }

@@ -138,12 +138,13 @@ public final class RecordParser {
   }
 
   /** Returns the length of the skipped field, or -1 for null. */
-int skipBytes(boolean nullable) throws InvalidBatchException {
+  int skipBytes(boolean nullable) throws InvalidBatchException {
     int length = readVarint();
     if (length != -1 || !nullable) {
       need(length);
       in.position(in.position() + length);
-    } return length;
+    }
+    return length;
   }
 
   void skipHeaders() throws InvalidBatchException {

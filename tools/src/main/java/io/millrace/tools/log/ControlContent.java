@@ -1,6 +1,5 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.state.message.CleanPoint;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -11,6 +10,7 @@ import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.queue.message.QueueEntry;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.state.message.BarrierEntry;
+import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.GroupCommandsEntry;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.broker.state.message.ProducerExpireEntry;
@@ -48,7 +48,8 @@ record ControlContent(String type, Map<String, Object> fields) {
           case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));
           case METADATA -> fields(MetadataCommand.parseFrom(value));
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
-          case CLEAN_POINT -> fields(CleanPoint.parseFrom(value)); case NO_OP -> Map.of();
+          case CLEAN_POINT -> fields(CleanPoint.parseFrom(value));
+          case NO_OP -> Map.of();
         });
   }
 

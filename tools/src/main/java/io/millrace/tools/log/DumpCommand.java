@@ -1,10 +1,10 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.inspect.StoredBatch;
@@ -77,7 +77,8 @@ final class DumpCommand implements Callable<Integer> {
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> dumpSegment(path, PathKind.isNewestSegment(disk, path));
-        case COMPACTED -> dumpCompacted(path); case REPLICA -> dumpLog(path);
+        case COMPACTED -> dumpCompacted(path);
+        case REPLICA -> dumpLog(path);
         case HARD_STATE -> dumpHardState(path);
         case DATA_DIRECTORY -> {
           for (Path replica : DataLayout.replicas(disk, path)) {
@@ -93,7 +94,10 @@ final class DumpCommand implements Callable<Integer> {
     return corrupt ? ExitCodes.FAILED : ExitCodes.OK;
   }
 
-  private void dumpLog(Path directory) throws IOException { if (fromIndex == 0 && limit > 0 && disk.exists(directory.resolve(CompactedFile.NAME))) { dumpCompacted(directory.resolve(CompactedFile.NAME)); }
+  private void dumpLog(Path directory) throws IOException {
+    if (fromIndex == 0 && limit > 0 && disk.exists(directory.resolve(CompactedFile.NAME))) {
+      dumpCompacted(directory.resolve(CompactedFile.NAME));
+    }
     List<SegmentName> names = SegmentName.listSegments(disk, directory);
     for (int i = 0; i < names.size() && limit > 0; i++) {
       SegmentName next = i + 1 < names.size() ? names.get(i + 1) : null;
@@ -108,11 +112,21 @@ final class DumpCommand implements Callable<Integer> {
   }
 
   private void dumpCompacted(Path path) throws IOException {
-try (var file = new CompactedFile(disk, path)) { printer.segment(path, file.size());
- file.scan(fromOffset, (batch, position) -> { printer.compactedBatch(batch, position); return --limit > 0 && !context.terminal().out().checkError(); });
-} catch (CompactedFile.CorruptException e) { context.progress().step(path + " is corrupt: " + e.getMessage()); corrupt = true; } }
+    try (var file = new CompactedFile(disk, path)) {
+      printer.segment(path, file.size());
+      file.scan(
+          fromOffset,
+          (batch, position) -> {
+            printer.compactedBatch(batch, position);
+            return --limit > 0 && !context.terminal().out().checkError();
+          });
+    } catch (CompactedFile.CorruptException e) {
+      context.progress().step(path + " is corrupt: " + e.getMessage());
+      corrupt = true;
+    }
+  }
 
-private boolean canSkipTo(long index, long offset) {
+  private boolean canSkipTo(long index, long offset) {
     return index <= fromIndex || fromOffset > 0 && offset <= fromOffset;
   }
 

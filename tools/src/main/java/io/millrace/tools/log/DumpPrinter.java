@@ -1,6 +1,5 @@
 package io.millrace.tools.log;
 
-import java.nio.ByteBuffer;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.SegmentReader;
@@ -14,6 +13,7 @@ import io.millrace.protocol.batch.RecordView;
 import io.millrace.tools.cli.Output;
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -66,13 +66,21 @@ final class DumpPrinter {
   }
 
   void batch(StoredBatch batch, SegmentReader reader) throws IOException {
-    print(batch, decode(batch, needsBytes(batch) ? reader.read(batch) : null, reader)); }
+    print(batch, decode(batch, needsBytes(batch) ? reader.read(batch) : null, reader));
+  }
 
-void compactedBatch(ByteBuffer bytes, long position) { var batch = new StoredBatch(StoredBatch.Kind.COMPACTED, -1, position, BatchHeader.read(bytes, 0)); print(batch, decode(batch, bytes, null)); }
+  void compactedBatch(ByteBuffer bytes, long position) {
+    var batch =
+        new StoredBatch(StoredBatch.Kind.COMPACTED, -1, position, BatchHeader.read(bytes, 0));
+    print(batch, decode(batch, bytes, null));
+  }
 
-private boolean needsBytes(StoredBatch batch) { return batch.size() <= MAX_BATCH_BYTES && (batch.header().isControl() || records || annotate); }
+  private boolean needsBytes(StoredBatch batch) {
+    return batch.size() <= MAX_BATCH_BYTES && (batch.header().isControl() || records || annotate);
+  }
 
-private void print(StoredBatch batch, Details details) { if (format == Output.Format.json) {
+  private void print(StoredBatch batch, Details details) {
+    if (format == Output.Format.json) {
       json(batch, details);
     } else {
       text(batch, details);

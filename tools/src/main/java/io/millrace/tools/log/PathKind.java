@@ -1,9 +1,9 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -16,7 +16,8 @@ import java.util.List;
 /** The kinds of path that the log commands accept. */
 enum PathKind {
   SEGMENT,
-  COMPACTED, HARD_STATE,
+  COMPACTED,
+  HARD_STATE,
   REPLICA,
   DATA_DIRECTORY;
 
@@ -29,7 +30,10 @@ enum PathKind {
       if (SegmentName.isLog(path)) {
         return SEGMENT;
       }
-      if (name.equals(CompactedFile.NAME)) { return COMPACTED; } if (name.equals(HardStateStore.FILE_A) || name.equals(HardStateStore.FILE_B)) {
+      if (name.equals(CompactedFile.NAME)) {
+        return COMPACTED;
+      }
+      if (name.equals(HardStateStore.FILE_A) || name.equals(HardStateStore.FILE_B)) {
         return HARD_STATE;
       }
     } else if (DataDirectory.isFormatted(disk, path) || disk.exists(DataLayout.raft(path))) {

@@ -1,14 +1,12 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.state.message.PartitionImage;
-import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.inspect.SegmentReport;
 import io.millrace.broker.log.inspect.SegmentVerifier;
@@ -24,6 +22,8 @@ import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateFile;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -43,8 +43,12 @@ import java.util.Objects;
 final class StorageVerifier {
   private static final int MAX_RETRIES = 3;
 
-  /** The result of one check: the segments in log order, the intact compacted files, and the problems found. */
-  record Report(List<SegmentReport> segments, Map<Path, CompactedInfo> compacted, List<LogProblem> problems) {
+  /**
+   * The result of one check: the segments in log order, the intact compacted files, and the
+   * problems found.
+   */
+  record Report(
+      List<SegmentReport> segments, Map<Path, CompactedInfo> compacted, List<LogProblem> problems) {
 
     boolean hasErrors() {
       return problems.stream().anyMatch(LogProblem::isError);
@@ -95,9 +99,11 @@ final class StorageVerifier {
   }
 
   /** Verifies one compacted file. */
-Report verifyCompacted(Path file) throws IOException { return withRetries(() -> checkCompacted(file)); }
+  Report verifyCompacted(Path file) throws IOException {
+    return withRetries(() -> checkCompacted(file));
+  }
 
-/** Verifies the directory of one replica. */
+  /** Verifies the directory of one replica. */
   Report verifyReplica(Path directory) throws IOException {
     return withRetries(() -> checkReplica(directory));
   }
@@ -163,22 +169,44 @@ Report verifyCompacted(Path file) throws IOException { return withRetries(() -> 
       }
     }
     checkCheckpoints(directory, checkpoints);
-Path compacted = directory.resolve(CompactedFile.NAME);
-if (disk.exists(compacted)) { checkCompacted(compacted); } else if (!names.isEmpty() && !checkpoints.isEmpty() && needsCompacted(names.get(0), checkpoints.get(0))) { corruption(compacted, "the file is missing"); } }
+    Path compacted = directory.resolve(CompactedFile.NAME);
+    if (disk.exists(compacted)) {
+      checkCompacted(compacted);
+    } else if (!names.isEmpty()
+        && !checkpoints.isEmpty()
+        && needsCompacted(names.get(0), checkpoints.get(0))) {
+      corruption(compacted, "the file is missing");
+    }
+  }
 
-/** Returns whether compaction, rather than retention, has removed earlier segments. */
-private static boolean needsCompacted(SegmentName first, Checkpoint checkpoint) throws IOException {
- if (first.baseOffset() == 0) { return false; }
- PartitionImage image = PartitionImage.parseFrom(checkpoint.getState());
- return image.hasCleanPoint() && image.getLogStartOffset() < first.baseOffset(); }
+  /** Returns whether compaction, rather than retention, has removed earlier segments. */
+  private static boolean needsCompacted(SegmentName first, Checkpoint checkpoint)
+      throws IOException {
+    if (first.baseOffset() == 0) {
+      return false;
+    }
+    PartitionImage image = PartitionImage.parseFrom(checkpoint.getState());
+    return image.hasCleanPoint() && image.getLogStartOffset() < first.baseOffset();
+  }
 
-private void checkCompacted(Path path) throws IOException {
- try (var file = new CompactedFile(disk, path)) {
-  file.scan(0, (batch, position) -> { throttler.beforeRead(batch.remaining()); return true; });
-  if (identity() != null && !file.belongsTo(identity())) { corruption(path, "the file belongs to another partition"); }
-  report.compacted.put(path, file.info());
- } catch (CompactedFile.CorruptException e) { corruption(path, e.getMessage());
- } catch (LogFormatException e) { add(LogProblem.Severity.NEWER_FORMAT, path, e.getMessage()); } }
+  private void checkCompacted(Path path) throws IOException {
+    try (var file = new CompactedFile(disk, path)) {
+      file.scan(
+          0,
+          (batch, position) -> {
+            throttler.beforeRead(batch.remaining());
+            return true;
+          });
+      if (identity() != null && !file.belongsTo(identity())) {
+        corruption(path, "the file belongs to another partition");
+      }
+      report.compacted.put(path, file.info());
+    } catch (CompactedFile.CorruptException e) {
+      corruption(path, e.getMessage());
+    } catch (LogFormatException e) {
+      add(LogProblem.Severity.NEWER_FORMAT, path, e.getMessage());
+    }
+  }
 
   private void addSegment(Path log, boolean newest) throws IOException {
     SegmentReport segment;

@@ -1,7 +1,5 @@
 package io.millrace.tools.log;
 
-import java.util.TreeMap;
-import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -11,6 +9,7 @@ import io.millrace.broker.log.inspect.SegmentReport;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.client.internal.inspect.Formats;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ExitCodes;
@@ -25,6 +24,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -47,7 +47,8 @@ final class VerifyCommand implements Callable<Integer> {
   private final Disk disk = LocalDisk.readOnly();
   private final List<SegmentReport> segments = new ArrayList<>();
   private final List<LogProblem> problems = new ArrayList<>();
-  private final Map<Path, CompactedInfo> compacted = new TreeMap<>(); private long bytesRead;
+  private final Map<Path, CompactedInfo> compacted = new TreeMap<>();
+  private long bytesRead;
 
   @Mixin private LogLocation location;
 
@@ -73,7 +74,8 @@ final class VerifyCommand implements Callable<Integer> {
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> add(verifier.verifySegment(path));
-        case COMPACTED -> add(verifier.verifyCompacted(path)); case REPLICA -> add(verifier.verifyReplica(path));
+        case COMPACTED -> add(verifier.verifyCompacted(path));
+        case REPLICA -> add(verifier.verifyReplica(path));
         case HARD_STATE -> add(verifier.verifyHardState(path.toAbsolutePath().getParent()));
         case DATA_DIRECTORY -> verifyDataDirectory(verifier, path, progress);
       }
@@ -105,7 +107,8 @@ final class VerifyCommand implements Callable<Integer> {
 
   private void add(StorageVerifier.Report report) {
     segments.addAll(report.segments());
-    compacted.putAll(report.compacted()); problems.addAll(report.problems());
+    compacted.putAll(report.compacted());
+    problems.addAll(report.problems());
   }
 
   private Throttler throttler(Progress progress) {
@@ -127,7 +130,10 @@ final class VerifyCommand implements Callable<Integer> {
     }
     var fields = new LinkedHashMap<String, Object>();
     fields.put("segments", segmentRows());
-    if (!compacted.isEmpty()) { fields.put("compacted", compactedRows()); } fields.put("problems", problemRows);
+    if (!compacted.isEmpty()) {
+      fields.put("compacted", compactedRows());
+    }
+    fields.put("problems", problemRows);
     fields.put("path", path.toString());
     fields.put(
         "logs", segments.stream().map(segment -> segment.log().getParent()).distinct().count());
@@ -161,10 +167,19 @@ final class VerifyCommand implements Callable<Integer> {
     return rows;
   }
 
-  private Output.Rows compactedRows() { var rows = new Output.Rows(List.of("file", "bytes", "offsets", "records"));
-compacted.forEach((file, info) -> rows.add(file.toString(), info.getBytes(), range(info.getStartOffset(), info.getEndOffset()), info.getRecords())); return rows; }
+  private Output.Rows compactedRows() {
+    var rows = new Output.Rows(List.of("file", "bytes", "offsets", "records"));
+    compacted.forEach(
+        (file, info) ->
+            rows.add(
+                file.toString(),
+                info.getBytes(),
+                range(info.getStartOffset(), info.getEndOffset()),
+                info.getRecords()));
+    return rows;
+  }
 
-private static String state(SegmentReport segment) {
+  private static String state(SegmentReport segment) {
     if (!segment.corrupt().isEmpty()) {
       return segment.hasTornTail() ? "torn tail" : "corrupt";
     }

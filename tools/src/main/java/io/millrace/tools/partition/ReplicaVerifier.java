@@ -1,13 +1,12 @@
 package io.millrace.tools.partition;
 
-import io.millrace.protocol.message.CompactedInfo;
-import java.util.HashMap;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.EntriesDigest;
 import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.PartitionDigestsResponse;
@@ -18,13 +17,17 @@ import io.millrace.tools.partition.DigestComparison.Mismatch;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
-/** Compares the index, term and checksum of every entry that all replicas have applied, and their compacted records. */
+/**
+ * Compares the index, term and checksum of every entry that all replicas have applied, and their
+ * compacted records.
+ */
 public final class ReplicaVerifier {
 
   /** Ranges per comparison. A mismatching range is subdivided again. */
@@ -34,7 +37,7 @@ public final class ReplicaVerifier {
 
   private static final String DIFFER = "differ: ";
 
-/** The result for one partition. An empty problem means that the replicas are equal. */
+  /** The result for one partition. An empty problem means that the replicas are equal. */
   public record Verdict(List<Integer> brokers, DigestComparison compared, String problem) {
     public boolean hasDiverged() {
       return problem.startsWith(DIFFER);
@@ -109,7 +112,10 @@ public final class ReplicaVerifier {
               ? nothingCompared(replicas)
               : compared.mismatch() == null
                   ? ""
-                  : DIFFER + narrowed(brokers, group, compared.mismatch()); if (found.isEmpty()) { found = compareCompacted(replicas); }
+                  : DIFFER + narrowed(brokers, group, compared.mismatch());
+      if (found.isEmpty()) {
+        found = compareCompacted(replicas);
+      }
       return new Verdict(
           brokers, compared, found + (found.isEmpty() || problem.isEmpty() ? "" : "; ") + problem);
     } catch (MillraceException e) {
@@ -148,23 +154,38 @@ public final class ReplicaVerifier {
   }
 
   /** Compares the files that have reached the same point. Returns an empty string if they match. */
-private String compareCompacted(Map<Integer, ReplicaStatus> replicas) throws InterruptedException {
- var firstByBounds = new HashMap<List<Long>, Integer>();
- for (int broker : replicas.keySet()) {
-  CompactedInfo file = replicas.get(broker).getCompacted();
-  if (file.getBytes() > 0) { readCompacted(broker, replicas.get(broker).getGroup()); }
-  Integer other = firstByBounds.putIfAbsent(List.of(file.getStartOffset(), file.getEndOffset(), file.getTombstoneHorizon()), broker);
-  if (other != null && replicas.get(other).getCompacted().getDigest() != file.getDigest()) { return DIFFER + "the compacted records of brokers " + other + " and " + broker; }
- } return ""; }
+  private String compareCompacted(Map<Integer, ReplicaStatus> replicas)
+      throws InterruptedException {
+    var firstByBounds = new HashMap<List<Long>, Integer>();
+    for (int broker : replicas.keySet()) {
+      CompactedInfo file = replicas.get(broker).getCompacted();
+      if (file.getBytes() > 0) {
+        readCompacted(broker, replicas.get(broker).getGroup());
+      }
+      Integer other =
+          firstByBounds.putIfAbsent(
+              List.of(file.getStartOffset(), file.getEndOffset(), file.getTombstoneHorizon()),
+              broker);
+      if (other != null && replicas.get(other).getCompacted().getDigest() != file.getDigest()) {
+        return DIFFER + "the compacted records of brokers " + other + " and " + broker;
+      }
+    }
+    return "";
+  }
 
-/** Has a broker verify the checksums of its compacted file. */
-private void readCompacted(int broker, String group) throws InterruptedException {
- long offset = 0;
- while (offset >= 0) {
-  var request = PartitionDigestsRequest.newBuilder().setGroup(group).setCompactedOffset(offset).build();
-  offset = Calls.await(ClusterOperations.of(admin).digests(broker, request), DIGEST_TIMEOUT).getNextCompactedOffset(); } }
+  /** Has a broker verify the checksums of its compacted file. */
+  private void readCompacted(int broker, String group) throws InterruptedException {
+    long offset = 0;
+    while (offset >= 0) {
+      var request =
+          PartitionDigestsRequest.newBuilder().setGroup(group).setCompactedOffset(offset).build();
+      offset =
+          Calls.await(ClusterOperations.of(admin).digests(broker, request), DIGEST_TIMEOUT)
+              .getNextCompactedOffset();
+    }
+  }
 
-private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
+  private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
     return broker == null
         ? null
         : broker.getReplicasList().stream()

@@ -1,12 +1,12 @@
 package io.millrace.tools.topic;
 
-import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
@@ -77,7 +77,11 @@ final class SizesCommand implements Callable<Integer> {
       } else {
         fields.put("topic", topic);
         fields.put("replicas", replicaRows(held, topic, directories));
-        if (of(held, topic).stream().anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) { fields.put("compacted", compactedRows(held, topic)); } if (segments) {
+        if (of(held, topic).stream()
+            .anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
+          fields.put("compacted", compactedRows(held, topic));
+        }
+        if (segments) {
           fields.put("segments", segmentRows(held, topic));
         }
       }
@@ -183,10 +187,24 @@ final class SizesCommand implements Callable<Integer> {
     return rows;
   }
 
-  private static Rows compactedRows(List<BrokerReplica> held, String topic) { var rows = new Rows(List.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes"));
-for (BrokerReplica each : of(held, topic)) { CompactedInfo file = each.status().getCompacted(); rows.add(each.status().getPartition(), each.broker(), file.getEndOffset(), file.getRecords(), file.getTombstones(), file.getBytes()); } return rows; }
+  private static Rows compactedRows(List<BrokerReplica> held, String topic) {
+    var rows =
+        new Rows(
+            List.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes"));
+    for (BrokerReplica each : of(held, topic)) {
+      CompactedInfo file = each.status().getCompacted();
+      rows.add(
+          each.status().getPartition(),
+          each.broker(),
+          file.getEndOffset(),
+          file.getRecords(),
+          file.getTombstones(),
+          file.getBytes());
+    }
+    return rows;
+  }
 
-static Rows segmentRows(List<BrokerReplica> held, String topic) {
+  static Rows segmentRows(List<BrokerReplica> held, String topic) {
     var rows =
         new Rows(
             List.of(

@@ -39,9 +39,9 @@ public final class TopicSettingsRules {
   public static final long DEFAULT_SEGMENT_BYTES = 128L * 1024 * 1024;
 
   /** A smaller default for compacted topics, because the active segment is never compacted. */
-private static final long COMPACTED_SEGMENT_BYTES = 16L * 1024 * 1024;
+  private static final long COMPACTED_SEGMENT_BYTES = 16L * 1024 * 1024;
 
-/** Log time has a resolution of one second. */
+  /** Log time has a resolution of one second. */
   public static final long MIN_RETENTION_MILLIS = 1000;
 
   public static final long MAX_RETENTION_MILLIS = TimeUnit.DAYS.toMillis(36_525);
@@ -180,7 +180,11 @@ private static final long COMPACTED_SEGMENT_BYTES = 16L * 1024 * 1024;
       settings.setFsyncIntervalMillis(DEFAULT_FSYNC_INTERVAL_MILLIS);
     }
     if (given.getSegmentBytes() == 0) {
-      long bytes = defaultSegmentBytes(smallerLimit(given.getRetentionBytes(), given.getMaxPartitionBytes())); settings.setSegmentBytes(isCompacted(given) ? Math.min(bytes, COMPACTED_SEGMENT_BYTES) : bytes);
+      long bytes =
+          defaultSegmentBytes(
+              smallerLimit(given.getRetentionBytes(), given.getMaxPartitionBytes()));
+      settings.setSegmentBytes(
+          isCompacted(given) ? Math.min(bytes, COMPACTED_SEGMENT_BYTES) : bytes);
     }
     if (given.getSegmentMillis() == 0 && (given.getRetentionMillis() > 0 || isCompacted(given))) {
       settings.setSegmentMillis(defaultSegmentMillis(given.getRetentionMillis()));
@@ -275,10 +279,16 @@ private static final long COMPACTED_SEGMENT_BYTES = 16L * 1024 * 1024;
   }
 
   /** Returns the age at which segments roll, or 0 for never. Only closed ones can be compacted. */
-public static long rollMillis(TopicSettings settings) { long maxLag = isCompacted(settings) ? settings.getMaxCompactionLagMillis() : 0; return smallerLimit(settings.getSegmentMillis(), maxLag); }
+  public static long rollMillis(TopicSettings settings) {
+    long maxLag = isCompacted(settings) ? settings.getMaxCompactionLagMillis() : 0;
+    return smallerLimit(settings.getSegmentMillis(), maxLag);
+  }
 
-/** Returns the span of log time to delete at once, given a retention time or 0 for unlimited. */
-public static long defaultSegmentMillis(long retentionMillis) { if (retentionMillis == 0) { return MAX_DEFAULT_SEGMENT_MILLIS; }
+  /** Returns the span of log time to delete at once, given a retention time or 0 for unlimited. */
+  public static long defaultSegmentMillis(long retentionMillis) {
+    if (retentionMillis == 0) {
+      return MAX_DEFAULT_SEGMENT_MILLIS;
+    }
     long tenth = retentionMillis / SEGMENTS_PER_RETENTION_TIME;
     return Math.max(MIN_SEGMENT_MILLIS, Math.min(tenth, MAX_DEFAULT_SEGMENT_MILLIS));
   }

@@ -1,20 +1,21 @@
 package io.millrace.broker.log.compacted;
 
-import io.millrace.broker.io.DiskFile;
-import java.nio.file.Path;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.protocol.batch.BatchHeader;
-import java.util.List;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
+import io.millrace.broker.log.compacted.message.Chunk;
+import io.millrace.broker.log.compacted.message.CompactedFooter;
+import io.millrace.broker.log.segment.LogFormatException;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.SegmentHeader;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.Crc32c;
 import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import io.millrace.protocol.batch.Crc32c;
-import io.millrace.broker.log.compacted.message.Chunk;
-import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.log.compacted.message.CompactedFooter;
-import io.millrace.broker.log.segment.SegmentHeader;
+import java.nio.file.Path;
+import java.util.List;
+
 /**
  * Reads an immutable file with the records that survived compaction. Thread-safe.
  *
@@ -27,7 +28,8 @@ import io.millrace.broker.log.segment.SegmentHeader;
  * </pre>
  *
  * <p>Each batch starts at the offset where the previous one ends, and all gaps lie inside batches.
- * Every offset thus belongs to one batch, and readers can check the base offsets, which the batch checksum does not cover.
+ * Every offset thus belongs to one batch, and readers can check the base offsets, which the batch
+ * checksum does not cover.
  */
 public final class CompactedFile implements AutoCloseable {
 
@@ -44,7 +46,9 @@ public final class CompactedFile implements AutoCloseable {
   public static final class CorruptException extends IOException {
     private static final long serialVersionUID = 1;
 
-    CorruptException(String problem, long position) { super(problem + " at position " + position); }
+    CorruptException(String problem, long position) {
+      super(problem + " at position " + position);
+    }
   }
 
   /** Receives verified batches in offset order. */
@@ -85,7 +89,8 @@ public final class CompactedFile implements AutoCloseable {
     }
     CompactedFooter parsed = CompactedFooter.parseFrom(bytes);
     if (parsed.getVersion() > FORMAT_VERSION) {
-      throw new LogFormatException(LogFormatException.newerVersion(handle.path(), parsed.getVersion(), FORMAT_VERSION));
+      throw new LogFormatException(
+          LogFormatException.newerVersion(handle.path(), parsed.getVersion(), FORMAT_VERSION));
     }
     return parsed;
   }
@@ -97,22 +102,30 @@ public final class CompactedFile implements AutoCloseable {
   }
 
   /**
-   * Visits the batches from the one that contains an offset, or from the first if the offset is lower.
+   * Visits the batches from the one that contains an offset, or from the first if the offset is
+   * lower.
    *
    * @throws CorruptException if a batch is invalid
    */
   public void scan(long offset, BatchVisitor visitor) throws IOException {
-    Chunk chunk = chunks().stream().filter(each -> each.getEndOffset() > offset).findFirst().orElse(null);
-    if (chunk == null) { return; }
+    Chunk chunk =
+        chunks().stream().filter(each -> each.getEndOffset() > offset).findFirst().orElse(null);
+    if (chunk == null) {
+      return;
+    }
     long position = chunk.getPosition();
     long baseOffset = chunk.getBaseOffset();
     while (baseOffset < info().getEndOffset()) {
       BatchHeader header = BatchHeader.read(read(position, BatchHeader.SIZE), 0);
-      if (header.baseOffset() != baseOffset || header.magic() != BatchHeader.MAGIC
-          || header.partitionLeaderEpoch() != SegmentHeader.NO_TERM || header.lastOffsetDelta() < 0) {
+      if (header.baseOffset() != baseOffset
+          || header.magic() != BatchHeader.MAGIC
+          || header.partitionLeaderEpoch() != SegmentHeader.NO_TERM
+          || header.lastOffsetDelta() < 0) {
         throw new CorruptException("no valid batch header for offset " + baseOffset, position);
       }
-      if (header.nextOffset() > offset && !visitor.visit(readBatch(header, position), position)) { return; }
+      if (header.nextOffset() > offset && !visitor.visit(readBatch(header, position), position)) {
+        return;
+      }
       position += header.sizeInBytes();
       baseOffset = header.nextOffset();
     }
@@ -120,7 +133,9 @@ public final class CompactedFile implements AutoCloseable {
 
   private ByteBuffer readBatch(BatchHeader header, long position) throws IOException {
     ByteBuffer batch = read(position, header.sizeInBytes());
-    if (!BatchHeader.isIntact(batch, 0)) { throw new CorruptException("the checksum does not match", position); }
+    if (!BatchHeader.isIntact(batch, 0)) {
+      throw new CorruptException("the checksum does not match", position);
+    }
     return batch;
   }
 
@@ -129,28 +144,43 @@ public final class CompactedFile implements AutoCloseable {
       throw new CorruptException("invalid length " + length, position);
     }
     ByteBuffer bytes = ByteBuffer.allocate((int) length);
-    if (!handle.readFully(bytes, position)) { throw new CorruptException("the file is truncated", position); }
+    if (!handle.readFully(bytes, position)) {
+      throw new CorruptException("the file is truncated", position);
+    }
     return bytes.flip();
   }
 
   /** Returns whether the file was written for the given partition. */
   public boolean belongsTo(LogIdentity identity) {
-    return footer.getTopicId().equals(identity.topicId().toString()) && footer.getPartition() == identity.partition();
+    return footer.getTopicId().equals(identity.topicId().toString())
+        && footer.getPartition() == identity.partition();
   }
 
-  public CompactedInfo info() { return footer.getInfo(); }
+  public CompactedInfo info() {
+    return footer.getInfo();
+  }
 
-  public List<Chunk> chunks() { return footer.getChunksList(); }
+  public List<Chunk> chunks() {
+    return footer.getChunksList();
+  }
 
   /** Returns the bytes that follow the batches. */
-  public ByteBuffer encodedFooter() { return encode(footer); }
+  public ByteBuffer encodedFooter() {
+    return encode(footer);
+  }
 
   /** Returns the file size in bytes. */
-  public long size() { return size; }
+  public long size() {
+    return size;
+  }
 
   /** Returns the handle that a fetch response acquires to keep the file open. */
-  public FileCache.Handle handle() { return handle; }
+  public FileCache.Handle handle() {
+    return handle;
+  }
 
   @Override
-  public void close() { handle.retire(); }
+  public void close() {
+    handle.retire();
+  }
 }

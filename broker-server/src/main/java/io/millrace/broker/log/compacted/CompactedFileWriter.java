@@ -2,17 +2,19 @@ package io.millrace.broker.log.compacted;
 
 import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.log.compacted.message.CompactedFooter;
-import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.broker.log.segment.SegmentHeader;
-import java.util.zip.CRC32C;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.RecordCursor;
+import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.zip.CRC32C;
+
 /**
  * Packs records into the batches and chunks of a new {@link CompactedFile}. Offsets, timestamps,
- * keys, values and headers are preserved. A batch uses the codec of its first record. Not thread-safe.
+ * keys, values and headers are preserved. A batch uses the codec of its first record. Not
+ * thread-safe.
  */
 public final class CompactedFileWriter {
 
@@ -34,9 +36,11 @@ public final class CompactedFileWriter {
    *
    * @param bounds the start offset, end offset and tombstone horizon of the file
    * @param chunkBytes the size at which a chunk ends
-   * @param chunkMillis chunks also end at multiples of this log time. Fixed boundaries keep repeated compactions from postponing the expiry of a record.
+   * @param chunkMillis chunks also end at multiples of this log time. Fixed boundaries keep
+   *     repeated compactions from postponing the expiry of a record.
    */
-  public CompactedFileWriter(CompactedPrefix.Replacement output, CompactedInfo bounds, long chunkBytes, long chunkMillis) {
+  public CompactedFileWriter(
+      CompactedPrefix.Replacement output, CompactedInfo bounds, long chunkBytes, long chunkMillis) {
     this.output = output;
     this.info = bounds.toBuilder();
     this.chunkBytes = chunkBytes;
@@ -50,7 +54,8 @@ public final class CompactedFileWriter {
    * @param logTime an upper bound of the record's log time
    */
   public void append(RecordCursor record, long logTime) throws IOException {
-    boolean sameInterval = chunk != null && logTime / chunkMillis == chunk.getLogTimeMillis() / chunkMillis;
+    boolean sameInterval =
+        chunk != null && logTime / chunkMillis == chunk.getLogTimeMillis() / chunkMillis;
     if (!sameInterval || !tryAppend(record)) {
       flushBatch();
       if (!sameInterval || chunk.getBytes() >= chunkBytes) {
@@ -82,7 +87,9 @@ public final class CompactedFileWriter {
 
   private void flushBatch() throws IOException {
     if (batch != null) {
-      write(batch.build(BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE));
+      write(
+          batch.build(
+              BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE));
     }
   }
 
@@ -98,10 +105,14 @@ public final class CompactedFileWriter {
   public void commit() throws IOException {
     flushBatch();
     if (baseOffset != info.getEndOffset()) {
-      throw new IllegalStateException("the records end at offset " + baseOffset + " instead of " + info.getEndOffset());
+      throw new IllegalStateException(
+          "the records end at offset " + baseOffset + " instead of " + info.getEndOffset());
     }
-    footer.setVersion(CompactedFile.FORMAT_VERSION).setTopicId(output.identity().topicId().toString())
-        .setPartition(output.identity().partition()).setInfo(info.setDigest((int) digest.getValue()));
+    footer
+        .setVersion(CompactedFile.FORMAT_VERSION)
+        .setTopicId(output.identity().topicId().toString())
+        .setPartition(output.identity().partition())
+        .setInfo(info.setDigest((int) digest.getValue()));
     output.append(CompactedFile.encode(footer.build()));
     output.commit();
   }

@@ -1,28 +1,32 @@
 package io.millrace.broker.log.compacted;
 
-import java.util.concurrent.locks.ReentrantLock;
-import io.millrace.broker.io.DiskFile;
-import java.nio.file.Path;
-import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
-import org.slf4j.LoggerFactory;
-import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
-import java.util.List;
+import io.millrace.broker.log.compacted.message.Chunk;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.protocol.message.CompactedInfo;
-import org.slf4j.Logger;
+import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.io.Closeable;
 import java.nio.channels.ClosedChannelException;
-import io.millrace.broker.log.compacted.message.Chunk;
-import io.millrace.broker.io.AtomicFile;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.locks.ReentrantLock;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
 /**
  * The current {@link CompactedFile} of an open log, if it has one.
  *
- * <p>A corrupt file is quarantined. The log then looks as if it had lost its first segments, and is detected and repaired in the same way.
+ * <p>A corrupt file is quarantined. The log then looks as if it had lost its first segments, and is
+ * detected and repaired in the same way.
  *
- * <p>Threading: thread-safe. Readers keep using a file that is replaced meanwhile. The write lock is held for a whole replacement and is taken before the monitor, which guards the switch of files.
+ * <p>Threading: thread-safe. Readers keep using a file that is replaced meanwhile. The write lock
+ * is held for a whole replacement and is taken before the monitor, which guards the switch of
+ * files.
  */
 public final class CompactedPrefix {
 
@@ -32,7 +36,9 @@ public final class CompactedPrefix {
   private static final int SYNC_BYTES = 16 << 20;
 
   /** An operation on the current file. */
-  public interface Read<T> { T from(CompactedFile file) throws IOException; }
+  public interface Read<T> {
+    T from(CompactedFile file) throws IOException;
+  }
 
   /** The log that continues this prefix. */
   public interface Owner {
@@ -64,7 +70,9 @@ public final class CompactedPrefix {
   /** Opens the file if it exists, and removes the output of an interrupted replacement. */
   public synchronized void load(long logEndOffset) throws IOException {
     disk.deleteIfExists(temporary);
-    if (!disk.exists(path)) { return; }
+    if (!disk.exists(path)) {
+      return;
+    }
     owner.forceDirectorySync(); // The previous process may have died right after the rename.
     try {
       current = open(path);
@@ -78,7 +86,8 @@ public final class CompactedPrefix {
     CompactedFile file = new CompactedFile(disk, source);
     if (!file.belongsTo(identity)) {
       file.close();
-      throw new CompactedFile.CorruptException("footer of another partition", file.info().getBytes());
+      throw new CompactedFile.CorruptException(
+          "footer of another partition", file.info().getBytes());
     }
     return file;
   }
@@ -102,9 +111,13 @@ public final class CompactedPrefix {
    */
   public <T> T read(Read<T> read) throws IOException {
     CompactedFile file = acquire();
-    if (file == null) { return null; }
+    if (file == null) {
+      return null;
+    }
     try {
-      if (!disk.exists(path)) { throw new CompactedFile.CorruptException("the file is missing", 0); }
+      if (!disk.exists(path)) {
+        throw new CompactedFile.CorruptException("the file is missing", 0);
+      }
       return read.from(file);
     } catch (CompactedFile.CorruptException e) {
       failIfCurrent(file, e.getMessage());
@@ -133,8 +146,12 @@ public final class CompactedPrefix {
   }
 
   private synchronized void checkUsable() throws IOException {
-    if (closed) { throw new ClosedChannelException(); }
-    if (corruption != null) { throw corruption; }
+    if (closed) {
+      throw new ClosedChannelException();
+    }
+    if (corruption != null) {
+      throw corruption;
+    }
   }
 
   /** Quarantines the file if it extends beyond the log, because those offsets will be reused. */
@@ -157,7 +174,9 @@ public final class CompactedPrefix {
   }
 
   private void setCurrent(CompactedFile file) {
-    if (current != null) { current.close(); }
+    if (current != null) {
+      current.close();
+    }
     current = file;
   }
 
@@ -182,7 +201,9 @@ public final class CompactedPrefix {
   public void close() {
     synchronized (this) {
       closed = true;
-      if (current != null) { current.close(); }
+      if (current != null) {
+        current.close();
+      }
     }
     writeLock.lock();
     writeLock.unlock();
@@ -201,7 +222,9 @@ public final class CompactedPrefix {
       this.minFreeBytes = minFreeBytes;
     }
 
-    LogIdentity identity() { return identity; }
+    LogIdentity identity() {
+      return identity;
+    }
 
     public void append(ByteBuffer bytes) throws IOException {
       checkUsable();
@@ -216,7 +239,10 @@ public final class CompactedPrefix {
       }
     }
 
-    /** Atomically and durably makes this the current file. The log must be durable up to the file's end offset. */
+    /**
+     * Atomically and durably makes this the current file. The log must be durable up to the file's
+     * end offset.
+     */
     public void commit() throws IOException {
       file.sync();
       open(temporary).close(); // Verifies the footer.

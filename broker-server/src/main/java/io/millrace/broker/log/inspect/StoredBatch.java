@@ -14,8 +14,9 @@ public record StoredBatch(Kind kind, long index, long position, BatchHeader head
     HEADER,
     ENTRY,
     FOOTER,
-/** A batch of a compacted file, which is not a Raft entry. */
-COMPACTED }
+    /** A batch of a compacted file, which is not a Raft entry. */
+    COMPACTED
+  }
 
   public int term() {
     return header.partitionLeaderEpoch();

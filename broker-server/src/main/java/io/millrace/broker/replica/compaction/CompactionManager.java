@@ -1,33 +1,36 @@
 package io.millrace.broker.replica.compaction;
 
-import java.util.WeakHashMap;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.log.LogFailedException;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.segment.CorruptLogException;
-import org.slf4j.LoggerFactory;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.protocol.message.TopicSettings;
-import java.util.Map;
-import java.util.List;
-import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.broker.state.message.CleanPoint;
-import org.slf4j.Logger;
-import io.millrace.broker.io.DiskSpace;
-import java.io.IOException;
-import io.millrace.broker.common.Backoff;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.peer.ClusterClock;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.ThreadPoolExecutor;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.raft.Replica;
+import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.TopicSettings;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.WeakHashMap;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
 /**
- * Schedules the compaction of this broker's replicas, and decides when their compacted segments may be deleted.
+ * Schedules the compaction of this broker's replicas, and decides when their compacted segments may
+ * be deleted.
  *
- * <p>Threading: the retention thread calls {@link #check}, which does no I/O. Passes run one at a time on a thread that starts with the first pass.
+ * <p>Threading: the retention thread calls {@link #check}, which does no I/O. Passes run one at a
+ * time on a thread that starts with the first pass.
  */
 public final class CompactionManager implements AutoCloseable {
 
@@ -70,10 +73,12 @@ public final class CompactionManager implements AutoCloseable {
   /** Compacted segments stay this long, so that a slightly lagging follower needs no resync. */
   private final long releaseDelayNanos;
 
-  public CompactionManager(BrokerExecutors executors, ClusterClock clock, DiskSpace diskSpace, long deleteDelayMillis) {
+  public CompactionManager(
+      BrokerExecutors executors, ClusterClock clock, DiskSpace diskSpace, long deleteDelayMillis) {
     this.clock = clock;
     this.diskSpace = diskSpace;
-    this.releaseDelayNanos = TimeUnit.MILLISECONDS.toNanos(Math.min(deleteDelayMillis, MAX_RELEASE_DELAY_MILLIS));
+    this.releaseDelayNanos =
+        TimeUnit.MILLISECONDS.toNanos(Math.min(deleteDelayMillis, MAX_RELEASE_DELAY_MILLIS));
     this.thread = executors.newScheduler("compaction", 1);
     thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
@@ -89,7 +94,9 @@ public final class CompactionManager implements AutoCloseable {
     boolean diskLow = diskSpace.level() != DiskSpace.Level.NORMAL;
     CleanPoint point = partition.cleanPoint();
     // A resync could never finish if its source kept replacing the file and deleting segments.
-    if (!settings.getEverCompacted() || point == null || (replica.isBeingCopied() && !diskLow)) { return 0; }
+    if (!settings.getEverCompacted() || point == null || (replica.isBeingCopied() && !diskLow)) {
+      return 0;
+    }
     Progress progress = replicas.computeIfAbsent(replica, key -> new Progress());
     CompactedPrefix prefix = replica.log().compacted();
     if (Compactor.isNeeded(prefix, point, partition.logStartOffset())) {
@@ -109,53 +116,82 @@ public final class CompactionManager implements AutoCloseable {
     List<SegmentSummary> segments = log.segments();
     SegmentSummary active = segments.get(segments.size() - 1);
     long maxAge = log.config().segmentMillis();
-    if (maxAge > 0 && active.nextOffset() > active.baseOffset() && clock.millis() - active.firstLogTime() >= maxAge) {
+    if (maxAge > 0
+        && active.nextOffset() > active.baseOffset()
+        && clock.millis() - active.firstLogTime() >= maxAge) {
       partition.appendNoOp();
     }
   }
 
-  private void advanceCleanPoint(Replica replica, Partition partition, TopicSettings settings, CleanPoint point) {
+  private void advanceCleanPoint(
+      Replica replica, Partition partition, TopicSettings settings, CleanPoint point) {
     PartitionLog log = replica.log();
     long maxBytes = settings.getMaxPartitionBytes();
-    boolean lowOnSpace = diskSpace.level() != DiskSpace.Level.NORMAL || !replica.votersLowOnSpace().isEmpty()
-        || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
+    boolean lowOnSpace =
+        diskSpace.level() != DiskSpace.Level.NORMAL
+            || !replica.votersLowOnSpace().isEmpty()
+            || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
     CompactionPolicy policy = new CompactionPolicy(settings, clock::millisForAge);
     long endOffset = policy.endOffset(file, log.segments(), partition.highWatermark(), lowOnSpace);
-    CleanPoint next = policy.advanceHorizon(point, file, clock.millis()).toBuilder().setEndOffset(endOffset).build();
-    if (!next.equals(point)) { partition.proposeCleanPoint(next); }
+    CleanPoint next =
+        policy.advanceHorizon(point, file, clock.millis()).toBuilder()
+            .setEndOffset(endOffset)
+            .build();
+    if (!next.equals(point)) {
+      partition.proposeCleanPoint(next);
+    }
   }
 
-  private void runPass(Replica replica, Partition partition, TopicSettings settings, Progress progress) {
+  private void runPass(
+      Replica replica, Partition partition, TopicSettings settings, Progress progress) {
     try {
       compact(replica, partition, settings);
       progress.backoff.reset();
       progress.busy = false;
     } catch (IOException | RuntimeException e) {
-      if (replica.log().isClosed()) { return; }
+      if (replica.log().isClosed()) {
+        return;
+      }
       if (e instanceof CorruptLogException || e instanceof LogFailedException) {
         replica.storageFailed(e);
       } else {
         LOG.warn("{}: compaction failed and will be retried", replica.name(), e);
-        thread.schedule(() -> progress.busy = false, progress.backoff.nextMillis(), TimeUnit.MILLISECONDS);
+        thread.schedule(
+            () -> progress.busy = false, progress.backoff.nextMillis(), TimeUnit.MILLISECONDS);
       }
     }
   }
 
-  private void compact(Replica replica, Partition partition, TopicSettings settings) throws IOException {
+  private void compact(Replica replica, Partition partition, TopicSettings settings)
+      throws IOException {
     CleanPoint point = partition.cleanPoint();
     long logStartOffset = partition.logStartOffset();
     // An invalid log start offset means that records are missing and await repair.
-    if (point == null || !partition.isValidLogStart(logStartOffset)) { return; }
+    if (point == null || !partition.isValidLogStart(logStartOffset)) {
+      return;
+    }
     // Compaction frees space, so it may use half of the disk's reserve.
-    var limits = new Compactor.Limits((int) (MAP_BYTES / OffsetMap.BYTES_PER_KEY), diskSpace.limits().reserveBytes() / 2, TopicSettingsRules.defaultSegmentMillis(settings.getRetentionMillis()));
+    var limits =
+        new Compactor.Limits(
+            (int) (MAP_BYTES / OffsetMap.BYTES_PER_KEY),
+            diskSpace.limits().reserveBytes() / 2,
+            TopicSettingsRules.defaultSegmentMillis(settings.getRetentionMillis()));
     long startNanos = System.nanoTime();
     new Compactor(replica.log(), point, logStartOffset, partition.logTime(), limits).run();
     CompactedInfo file = replica.log().compacted().info();
-    LOG.info("{}: compacted the offsets below {} to {} records ({} bytes) in {} ms", replica.name(), file.getEndOffset(), file.getRecords(), file.getBytes(), TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos));
+    LOG.info(
+        "{}: compacted the offsets below {} to {} records ({} bytes) in {} ms",
+        replica.name(),
+        file.getEndOffset(),
+        file.getRecords(),
+        file.getBytes(),
+        TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos));
   }
 
   /** Accepts no further passes. A running one ends when its log is closed. */
   @Override
-  public void close() { thread.shutdown(); }
+  public void close() {
+    thread.shutdown();
+  }
 }

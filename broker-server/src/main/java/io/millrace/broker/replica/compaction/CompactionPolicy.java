@@ -1,15 +1,19 @@
 package io.millrace.broker.replica.compaction;
 
-import java.util.function.LongUnaryOperator;
 import io.millrace.broker.log.SegmentSummary;
+import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
-import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.broker.state.message.CleanPoint;
+import java.util.function.LongUnaryOperator;
+
 /**
- * Chooses the next clean point. The leader evaluates this pure function whenever its own file has reached the current point.
+ * Chooses the next clean point. The leader evaluates this pure function whenever its own file has
+ * reached the current point.
  *
- * <p>Only closed segments are compacted, and normally only once they are as large as the compacted file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten bytes, as long as the keys fit in one pass.
+ * <p>Only closed segments are compacted, and normally only once they are as large as the compacted
+ * file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten bytes, as long
+ * as the keys fit in one pass.
  *
  * @param nowForAge returns the epoch milliseconds from which to measure a given age
  */
@@ -23,7 +27,8 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
    *
    * @param lowOnSpace whether waiting for more records could block the partition
    */
-  long endOffset(CompactedInfo file, List<SegmentSummary> segments, long highWatermark, boolean lowOnSpace) {
+  long endOffset(
+      CompactedInfo file, List<SegmentSummary> segments, long highWatermark, boolean lowOnSpace) {
     long maxLag = settings.getMaxCompactionLagMillis();
     long end = file.getEndOffset();
     long dirtyBytes = 0;
@@ -41,12 +46,15 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
   private boolean isCleanable(SegmentSummary segment, long highWatermark) {
     long minLag = settings.getMinCompactionLagMillis();
     long logTime = segment.lastLogTime();
-    boolean oldEnough = minLag == 0 || (logTime >= 0 && hasAge(logTime + LOG_TIME_RESOLUTION_MILLIS, minLag));
+    boolean oldEnough =
+        minLag == 0 || (logTime >= 0 && hasAge(logTime + LOG_TIME_RESOLUTION_MILLIS, minLag));
     return segment.closed() && segment.nextOffset() <= highWatermark && oldEnough;
   }
 
   /**
-   * Starts or ends the retention period of the file's tombstones. As in KIP-534, the period starts after the values that they delete are gone. One period runs at a time, so a tombstone stays for one to two periods.
+   * Starts or ends the retention period of the file's tombstones. As in KIP-534, the period starts
+   * after the values that they delete are gone. One period runs at a time, so a tombstone stays for
+   * one to two periods.
    */
   CleanPoint advanceHorizon(CleanPoint point, CompactedInfo file, long nowMillis) {
     CleanPoint.Builder next = point.toBuilder();

@@ -1,23 +1,27 @@
 package io.millrace.broker.replica.compaction;
 
-import io.millrace.broker.log.compacted.CompactedPrefix;
-import io.millrace.broker.log.compacted.CompactedFileWriter;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.compacted.CompactedFile;
-import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.broker.log.compacted.CompactedFileWriter;
+import io.millrace.broker.log.compacted.CompactedPrefix;
+import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
+import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.log.PartitionLog;
 import java.nio.channels.ClosedChannelException;
-import io.millrace.broker.log.compacted.message.Chunk;
+
 /**
- * One pass of compaction, following Kafka's {@code LogCleaner}. It maps each key of the <em>dirty</em> (not yet compacted) records to its latest offset. It then copies the old file and the dirty records to a new file, omitting the records that the map supersedes.
+ * One pass of compaction, following Kafka's {@code LogCleaner}. It maps each key of the
+ * <em>dirty</em> (not yet compacted) records to its latest offset. It then copies the old file and
+ * the dirty records to a new file, omitting the records that the map supersedes.
  *
- * <p>If the map fills up, the new file ends there and a later pass continues. The final records do not depend on the number of passes. A failed pass changes nothing. Not thread-safe.
+ * <p>If the map fills up, the new file ends there and a later pass continues. The final records do
+ * not depend on the number of passes. A failed pass changes nothing. Not thread-safe.
  */
 final class Compactor {
 
@@ -49,8 +53,12 @@ final class Compactor {
   private final OffsetMap latest;
   private long endOffset;
 
-  /** Prepares a pass. The log must hold the committed records from {@code logStartOffset} to the clean point. */
-  Compactor(PartitionLog log, CleanPoint point, long logStartOffset, long currentLogTime, Limits limits) {
+  /**
+   * Prepares a pass. The log must hold the committed records from {@code logStartOffset} to the
+   * clean point.
+   */
+  Compactor(
+      PartitionLog log, CleanPoint point, long logStartOffset, long currentLogTime, Limits limits) {
     this.log = log;
     this.limits = limits;
     this.currentLogTime = currentLogTime;
@@ -66,24 +74,39 @@ final class Compactor {
   /** Returns whether the file lags behind the clean point or holds many deleted records. */
   static boolean isNeeded(CompactedPrefix prefix, CleanPoint point, long logStartOffset) {
     CompactedInfo file = prefix.info();
-    long deletedBytes = prefix.chunks().stream().takeWhile(chunk -> chunk.getEndOffset() <= logStartOffset).mapToLong(Chunk::getBytes).sum();
-    return file.getEndOffset() < point.getEndOffset() || file.getTombstoneHorizon() < point.getTombstoneHorizon() || deletedBytes > file.getBytes() / DELETED_DIVISOR;
+    long deletedBytes =
+        prefix.chunks().stream()
+            .takeWhile(chunk -> chunk.getEndOffset() <= logStartOffset)
+            .mapToLong(Chunk::getBytes)
+            .sum();
+    return file.getEndOffset() < point.getEndOffset()
+        || file.getTombstoneHorizon() < point.getTombstoneHorizon()
+        || deletedBytes > file.getBytes() / DELETED_DIVISOR;
   }
 
   void run() throws IOException {
     log.sync(); // After power loss, the log must still reach the end of the file.
-    scanDirty((record, logTime) -> {
-      if (record.key() != null && !latest.put(record.key(), record.offset())) {
-        endOffset = record.offset();
-      }
-    });
-    CompactedInfo bounds = CompactedInfo.newBuilder().setStartOffset(startOffset).setEndOffset(endOffset).setTombstoneHorizon(tombstoneHorizon).build();
+    scanDirty(
+        (record, logTime) -> {
+          if (record.key() != null && !latest.put(record.key(), record.offset())) {
+            endOffset = record.offset();
+          }
+        });
+    CompactedInfo bounds =
+        CompactedInfo.newBuilder()
+            .setStartOffset(startOffset)
+            .setEndOffset(endOffset)
+            .setTombstoneHorizon(tombstoneHorizon)
+            .build();
     long chunkBytes = log.prefix().recordBytes() / MAX_CHUNKS;
     try (CompactedPrefix.Replacement output = log.compacted().replace(limits.minFreeBytes())) {
       var writer = new CompactedFileWriter(output, bounds, chunkBytes, limits.chunkMillis());
-      RecordVisitor copy = (record, logTime) -> {
-        if (isRetained(record)) { writer.append(record, logTime); }
-      };
+      RecordVisitor copy =
+          (record, logTime) -> {
+            if (isRetained(record)) {
+              writer.append(record, logTime);
+            }
+          };
       scanCompacted(copy);
       scanDirty(copy);
       writer.commit();
@@ -93,25 +116,34 @@ final class Compactor {
   private boolean isRetained(RecordCursor record) {
     // The last record always stays, because some Kafka clients cannot advance over a trailing gap.
     // Records without a key predate the cleanup policy.
-    if (record.offset() == endOffset - 1 || record.key() == null) { return true; }
+    if (record.offset() == endOffset - 1 || record.key() == null) {
+      return true;
+    }
     boolean expired = record.isTombstone() && record.offset() < tombstoneHorizon;
     return !expired && latest.get(record.key()) <= record.offset();
   }
 
   private void scanCompacted(RecordVisitor visitor) throws IOException {
-    log.compacted().read(file -> {
-      for (Chunk chunk : file.chunks()) {
-        if (chunk.getEndOffset() > startOffset) { scanChunk(file, chunk, visitor); }
-      }
-      return null;
-    });
+    log.compacted()
+        .read(
+            file -> {
+              for (Chunk chunk : file.chunks()) {
+                if (chunk.getEndOffset() > startOffset) {
+                  scanChunk(file, chunk, visitor);
+                }
+              }
+              return null;
+            });
   }
 
-  private void scanChunk(CompactedFile file, Chunk chunk, RecordVisitor visitor) throws IOException {
-    file.scan(chunk.getBaseOffset(), (batch, position) -> {
-      scanBatch(batch, startOffset, chunk.getLogTimeMillis(), visitor);
-      return BatchHeader.nextOffset(batch, 0) < chunk.getEndOffset();
-    });
+  private void scanChunk(CompactedFile file, Chunk chunk, RecordVisitor visitor)
+      throws IOException {
+    file.scan(
+        chunk.getBaseOffset(),
+        (batch, position) -> {
+          scanBatch(batch, startOffset, chunk.getLogTimeMillis(), visitor);
+          return BatchHeader.nextOffset(batch, 0) < chunk.getEndOffset();
+        });
   }
 
   private void scanDirty(RecordVisitor visitor) throws IOException {
@@ -119,7 +151,9 @@ final class Compactor {
     for (SegmentSummary segment : log.segments()) {
       // A resynced segment has no log time before its first TIME entry.
       long logTime = segment.lastLogTime() < 0 ? currentLogTime : segment.lastLogTime();
-      for (long index = segment.firstIndex(); next < Math.min(endOffset, segment.nextOffset()); index++) {
+      for (long index = segment.firstIndex();
+          next < Math.min(endOffset, segment.nextOffset());
+          index++) {
         ByteBuffer batch = log.read(index);
         if (batch == null || BatchHeader.baseOffset(batch, 0) > next) {
           throw new IOException("offset " + next + " was deleted during the compaction");
@@ -132,16 +166,25 @@ final class Compactor {
     }
   }
 
-  private void scanBatch(ByteBuffer batch, long fromOffset, long logTime, RecordVisitor visitor) throws IOException {
-    if (log.isClosed()) { throw new ClosedChannelException(); }
+  private void scanBatch(ByteBuffer batch, long fromOffset, long logTime, RecordVisitor visitor)
+      throws IOException {
+    if (log.isClosed()) {
+      throw new ClosedChannelException();
+    }
     try {
       RecordCursor record = new RecordCursor(batch);
       while (record.next() && record.offset() < endOffset) {
-        if (record.offset() >= fromOffset) { visitor.visit(record, logTime); }
+        if (record.offset() >= fromOffset) {
+          visitor.visit(record, logTime);
+        }
       }
     } catch (InvalidBatchException e) {
       // Older releases stored records unvalidated.
-      throw new IOException("cannot decode a batch; remove it with `topic delete-records --before " + BatchHeader.nextOffset(batch, 0) + "`", e);
+      throw new IOException(
+          "cannot decode a batch; remove it with `topic delete-records --before "
+              + BatchHeader.nextOffset(batch, 0)
+              + "`",
+          e);
     }
   }
 }

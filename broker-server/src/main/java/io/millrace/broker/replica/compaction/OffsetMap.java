@@ -1,10 +1,13 @@
 package io.millrace.broker.replica.compaction;
 
-import java.security.NoSuchAlgorithmException;
-import java.security.MessageDigest;
 import java.nio.ByteBuffer;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+
 /**
- * Maps keys to their latest offset in a fixed amount of memory, like Kafka's {@code SkimpyOffsetMap}. It uses linear probing and stores 128 bits of each key's SHA-256 instead of the key, which makes collisions negligible. Not thread-safe.
+ * Maps keys to their latest offset in a fixed amount of memory, like Kafka's {@code
+ * SkimpyOffsetMap}. It uses linear probing and stores 128 bits of each key's SHA-256 instead of the
+ * key, which makes collisions negligible. Not thread-safe.
  */
 final class OffsetMap {
 
@@ -32,7 +35,9 @@ final class OffsetMap {
   boolean put(ByteBuffer key, long offset) {
     int slot = find(key);
     if (slots[slot + 2] == 0) {
-      if (freeKeys == 0) { return false; }
+      if (freeKeys == 0) {
+        return false;
+      }
       freeKeys--;
     }
     slots[slot + 2] = offset + 1;
@@ -40,7 +45,9 @@ final class OffsetMap {
   }
 
   /** Returns -1 if the key is absent. */
-  long get(ByteBuffer key) { return slots[find(key) + 2] - 1; }
+  long get(ByteBuffer key) {
+    return slots[find(key) + 2] - 1;
+  }
 
   /** Returns the key's slot, or a free slot that is prepared with its hash. */
   private int find(ByteBuffer key) {

@@ -1,17 +1,21 @@
 package io.millrace.broker.replica.repair;
 
-import java.util.TreeMap;
-import io.millrace.broker.log.compacted.CompactedPrefix;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.compacted.CompactedFile;
+import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.protocol.batch.BatchHeader;
-import java.util.List;
 import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.ReplicaFetchRequest;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.protocol.message.ReplicaFetchRequest;
+import java.util.List;
 import java.util.NavigableMap;
-/** Copies a compacted file between brokers: first its batches, then its footer. Both sides verify every checksum. */
+import java.util.TreeMap;
+
+/**
+ * Copies a compacted file between brokers: first its batches, then its footer. Both sides verify
+ * every checksum.
+ */
 final class CompactedTransfer {
 
   private static final int PART_BYTES = 1 << 20;
@@ -19,14 +23,20 @@ final class CompactedTransfer {
   private CompactedTransfer() {}
 
   /** Reads the requested part on the source. */
-  static ReplicaSource.Entries serve(CompactedFile file, ReplicaFetchRequest request) throws IOException {
-    if (!file.info().equals(request.getCompacted())) { return ReplicaSource.Entries.CHANGED; }
+  static ReplicaSource.Entries serve(CompactedFile file, ReplicaFetchRequest request)
+      throws IOException {
+    if (!file.info().equals(request.getCompacted())) {
+      return ReplicaSource.Entries.CHANGED;
+    }
     NavigableMap<Long, ByteBuffer> batches = new TreeMap<>();
-    file.scan(request.getCompactedOffset(), (batch, position) -> {
-      batches.put(position, batch);
-      return position + batch.remaining() - batches.firstKey() < PART_BYTES;
-    });
-    return new ReplicaSource.Entries(false, batches.isEmpty() ? List.of(file.encodedFooter()) : List.copyOf(batches.values()));
+    file.scan(
+        request.getCompactedOffset(),
+        (batch, position) -> {
+          batches.put(position, batch);
+          return position + batch.remaining() - batches.firstKey() < PART_BYTES;
+        });
+    return new ReplicaSource.Entries(
+        false, batches.isEmpty() ? List.of(file.encodedFooter()) : List.copyOf(batches.values()));
   }
 
   /** Installs the file of a peer whose entries the target's log has already. */
@@ -52,12 +62,15 @@ final class CompactedTransfer {
   }
 
   /** Checks that the batches continue at an offset, and returns the offset after them. */
-  private static long verify(ByteBuffer batches, long baseOffset, PeerLog source) throws IOException {
+  private static long verify(ByteBuffer batches, long baseOffset, PeerLog source)
+      throws IOException {
     long offset = baseOffset;
     int position = batches.position();
     do {
-      if (!BatchHeader.isIntact(batches, position) || BatchHeader.baseOffset(batches, position) != offset) {
-        throw new IOException("broker " + source.broker() + " sent a corrupt batch at offset " + offset);
+      if (!BatchHeader.isIntact(batches, position)
+          || BatchHeader.baseOffset(batches, position) != offset) {
+        throw new IOException(
+            "broker " + source.broker() + " sent a corrupt batch at offset " + offset);
       }
       offset = BatchHeader.nextOffset(batches, position);
       position += (int) BatchHeader.sizeInBytes(batches, position);

@@ -1,7 +1,7 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.PartitionLog;
 import com.google.protobuf.ByteString;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.EntriesDigest;
@@ -26,14 +26,22 @@ final class EntryDigests {
    */
   private static final long MAX_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
-  private static final int MAX_COMPACTED_BYTES = 16 << 20; private static final int DIGEST_BYTES = 16;
+  private static final int MAX_COMPACTED_BYTES = 16 << 20;
+  private static final int DIGEST_BYTES = 16;
   private static final int FIELD_BYTES = 8 + 4 + 8 + 4 + 4;
 
   private EntryDigests() {}
 
   static PartitionDigestsResponse of(
       ReadableLog log, PartitionDigestsRequest request, LongSupplier nanoClock) throws IOException {
-    if (request.hasCompactedOffset()) { long next = log instanceof PartitionLog open ? open.verifyCompacted(request.getCompactedOffset(), MAX_COMPACTED_BYTES) : -1; return PartitionDigestsResponse.newBuilder().setNextCompactedOffset(next).build(); } long rangeSize = Math.max(1, request.getEntriesEach());
+    if (request.hasCompactedOffset()) {
+      long next =
+          log instanceof PartitionLog open
+              ? open.verifyCompacted(request.getCompactedOffset(), MAX_COMPACTED_BYTES)
+              : -1;
+      return PartitionDigestsResponse.newBuilder().setNextCompactedOffset(next).build();
+    }
+    long rangeSize = Math.max(1, request.getEntriesEach());
     long index = Math.max(request.getFromIndex(), log.firstIndex());
     long end = Math.min(request.getNextIndex(), log.lastIndex() + 1);
     PartitionDigestsResponse.Builder response = PartitionDigestsResponse.newBuilder();

@@ -1,8 +1,8 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.TermStart;
 import java.util.List;
@@ -36,7 +36,8 @@ record PeerLog(
     EpochTable terms,
     List<Gap> corrupt,
     boolean joining,
-    long logEndOffset, CompactedInfo compacted) {
+    long logEndOffset,
+    CompactedInfo compacted) {
 
   PeerLog {
     corrupt = List.copyOf(corrupt);
@@ -67,7 +68,8 @@ record PeerLog(
                         range.getNextOffset()))
             .toList(),
         response.getJoins(),
-        response.getLogEndOffset(), response.getCompacted());
+        response.getLogEndOffset(),
+        response.getCompacted());
   }
 
   /**
@@ -80,9 +82,11 @@ record PeerLog(
   }
 
   /** Returns whether the peer has a compacted file that a log starting at this offset continues. */
-boolean hasCompactedBefore(long offset) { return compacted.getStartOffset() < offset && offset <= compacted.getEndOffset(); }
+  boolean hasCompactedBefore(long offset) {
+    return compacted.getStartOffset() < offset && offset <= compacted.getEndOffset();
+  }
 
-/** Returns whether this log is more up to date than another (Raft section 5.4.1). */
+  /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
   boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
     return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;
   }

@@ -82,7 +82,12 @@ final class RangeRepair {
     }
     Set<Integer> brokers = target.otherBrokers();
     List<PeerLog> peers = target.queryPeers(brokers);
-    if (isCompactedOnPeer(peers)) { close(); target.saveHealth(StoredHealth.STORED_SUSPECT, state.reason()); return Outcome.CONTINUE; } Plan segment = inspect(peers);
+    if (isCompactedOnPeer(peers)) {
+      close();
+      target.saveHealth(StoredHealth.STORED_SUSPECT, state.reason());
+      return Outcome.CONTINUE;
+    }
+    Plan segment = inspect(peers);
     if (segment == null) {
       return unrepairable("the segment of entry " + corruptIndex + " has no header", null, peers);
     }
@@ -118,11 +123,17 @@ final class RangeRepair {
     return unrepairable(reason, segment, peers);
   }
 
-  /** Returns whether only records before the first segment are missing, and a resync can copy them as a compacted file. */
-private boolean isCompactedOnPeer(List<PeerLog> peers) {
- return corruptLog != null && corruptIndex < corruptLog.firstIndex() && peers.stream().anyMatch(peer -> peer.hasCompactedBefore(corruptLog.logStartOffset())); }
+  /**
+   * Returns whether only records before the first segment are missing, and a resync can copy them
+   * as a compacted file.
+   */
+  private boolean isCompactedOnPeer(List<PeerLog> peers) {
+    return corruptLog != null
+        && corruptIndex < corruptLog.firstIndex()
+        && peers.stream().anyMatch(peer -> peer.hasCompactedBefore(corruptLog.logStartOffset()));
+  }
 
-/** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
+  /** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
   private Plan inspect(List<PeerLog> peers) throws IOException {
     Plan segment = segments.plan(corruptIndex);
     if (segment == null) {
@@ -252,7 +263,8 @@ private boolean isCompactedOnPeer(List<PeerLog> peers) {
 
   /**
    * Returns whether the state machine can be restored from the entries before the lost range. That
-   * requires a log that starts at index 1, or a checkpoint before the range. The log also cannot end inside the compacted file.
+   * requires a log that starts at index 1, or a checkpoint before the range. The log also cannot
+   * end inside the compacted file.
    */
   private boolean isPrefixUsable(Gap lost) throws IOException {
     if (lost == null) {
@@ -260,7 +272,8 @@ private boolean isCompactedOnPeer(List<PeerLog> peers) {
     }
     long first = segments.segments().get(0);
     List<Checkpoint> checkpoints = target.checkpoints().checkpoints();
-    return lost.firstIndex() > first && lost.firstOffset() >= target.compactedEnd()
+    return lost.firstIndex() > first
+        && lost.firstOffset() >= target.compactedEnd()
         && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
   }
 
@@ -336,7 +349,10 @@ private boolean isCompactedOnPeer(List<PeerLog> peers) {
 
   /** Returns where the log started, including segments that are missing. */
   private SegmentName originalStart(Gap lost) throws IOException {
-    SegmentName first = target.salvage.segments().get(0); if (target.compactedEnd() > 0) { return new SegmentName(0, first.firstIndex()); }
+    SegmentName first = target.salvage.segments().get(0);
+    if (target.compactedEnd() > 0) {
+      return new SegmentName(0, first.firstIndex());
+    }
     return lost != null && lost.firstIndex() < first.firstIndex()
         ? new SegmentName(lost.firstOffset(), lost.firstIndex())
         : first;

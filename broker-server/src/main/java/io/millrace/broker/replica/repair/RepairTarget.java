@@ -1,7 +1,5 @@
 package io.millrace.broker.replica.repair;
 
-import java.nio.file.NoSuchFileException;
-import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -10,6 +8,7 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -24,6 +23,7 @@ import io.millrace.protocol.message.ReplicaFetchRequest;
 import io.millrace.protocol.message.ResyncStatus;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -87,10 +87,16 @@ final class RepairTarget {
   }
 
   /** Returns the end offset of the stored compacted file, or 0 if no readable one exists. */
-long compactedEnd() throws IOException {
- try (var file = new CompactedFile(context.disk(), spec.directory().resolve(CompactedFile.NAME))) { return file.info().getEndOffset(); } catch (NoSuchFileException | CompactedFile.CorruptException e) { return 0; } }
+  long compactedEnd() throws IOException {
+    try (var file =
+        new CompactedFile(context.disk(), spec.directory().resolve(CompactedFile.NAME))) {
+      return file.info().getEndOffset();
+    } catch (NoSuchFileException | CompactedFile.CorruptException e) {
+      return 0;
+    }
+  }
 
-/** Returns the log, or null if it is closed. */
+  /** Returns the log, or null if it is closed. */
   PartitionLog log() {
     return log;
   }
@@ -206,7 +212,8 @@ long compactedEnd() throws IOException {
             .setLeaderTerm(source.leader() ? source.term() : 0)
             .setMaxBytes(FETCH_BYTES)
             .build();
-    RepairPeers.Entries response = send(source, request); ByteBuffer bytes = response.batches();
+    RepairPeers.Entries response = send(source, request);
+    ByteBuffer bytes = response.batches();
 
     List<BatchEntry> entries = new ArrayList<>();
     long offset = baseOffset;
@@ -236,15 +243,28 @@ long compactedEnd() throws IOException {
   }
 
   /** Fetches a part of the source's compacted file; see {@link CompactedTransfer}. */
-ByteBuffer fetchCompacted(PeerLog source, long offset) throws IOException, InterruptedException {
- ReplicaFetchRequest request = ReplicaFetchRequest.newBuilder().setGroup(spec.name()).setCompacted(source.compacted()).setCompactedOffset(offset).build();
- return send(source, request).batches(); }
+  ByteBuffer fetchCompacted(PeerLog source, long offset) throws IOException, InterruptedException {
+    ReplicaFetchRequest request =
+        ReplicaFetchRequest.newBuilder()
+            .setGroup(spec.name())
+            .setCompacted(source.compacted())
+            .setCompactedOffset(offset)
+            .build();
+    return send(source, request).batches();
+  }
 
-private RepairPeers.Entries send(PeerLog source, ReplicaFetchRequest request) throws IOException, InterruptedException {
- RepairPeers.Entries response = peers.fetch(source.broker(), request); if (response.changed()) { throw new SourceChangedException(source, "its log or leadership has changed"); }
- copiedBytes.addAndGet(response.batches().remaining()); throttle(response.batches().remaining()); return response; }
+  private RepairPeers.Entries send(PeerLog source, ReplicaFetchRequest request)
+      throws IOException, InterruptedException {
+    RepairPeers.Entries response = peers.fetch(source.broker(), request);
+    if (response.changed()) {
+      throw new SourceChangedException(source, "its log or leadership has changed");
+    }
+    copiedBytes.addAndGet(response.batches().remaining());
+    throttle(response.batches().remaining());
+    return response;
+  }
 
-/** Returns the next batch's base offset. Control batches consume no offsets. */
+  /** Returns the next batch's base offset. Control batches consume no offsets. */
   static long offsetAfter(ByteBuffer batch) {
     return BatchHeader.isControl(batch, 0)
         ? BatchHeader.baseOffset(batch, 0)

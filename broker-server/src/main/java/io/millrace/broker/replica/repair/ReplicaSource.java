@@ -1,12 +1,11 @@
 package io.millrace.broker.replica.repair;
 
-import java.util.Objects;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
@@ -28,6 +27,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -73,7 +73,8 @@ public final class ReplicaSource {
       long term,
       long leaderTerm,
       long lastIndex,
-      Consumer<Exception> onFailure, Runnable onFetch) {
+      Consumer<Exception> onFailure,
+      Runnable onFetch) {
 
     /** Describes a replica that participates in Raft. */
     public static Source ofRunning(Replica replica) {
@@ -90,7 +91,8 @@ public final class ReplicaSource {
           replica.term(),
           leaderTerm,
           leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(),
-          replica::storageFailed, replica::markCopied);
+          replica::storageFailed,
+          replica::markCopied);
     }
 
     /** Describes a replica that is being repaired. */
@@ -106,7 +108,8 @@ public final class ReplicaSource {
           state.term(),
           0,
           log.lastIndex(),
-          e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e), () -> {});
+          e -> LOG.warn("{}: failed to read entries for another broker", spec.displayName(), e),
+          () -> {});
     }
   }
 
@@ -174,7 +177,10 @@ public final class ReplicaSource {
       corrupt.gaps().forEach(gap -> state.addCorrupt(toRange(gap)));
     }
     // Read this after the first offset, so that the file reaches that offset.
-if (log instanceof PartitionLog open) { state.setCompacted(open.compacted().info()); } return state.build();
+    if (log instanceof PartitionLog open) {
+      state.setCompacted(open.compacted().info());
+    }
+    return state.build();
   }
 
   /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
@@ -183,7 +189,11 @@ if (log instanceof PartitionLog open) { state.setCompacted(open.compacted().info
     if (source == null) {
       return null;
     }
-    source.onFetch().run(); if (request.hasCompacted()) { return compactedPart(source, request); } ReadableLog log = source.log();
+    source.onFetch().run();
+    if (request.hasCompacted()) {
+      return compactedPart(source, request);
+    }
+    ReadableLog log = source.log();
     long from = request.getFromIndex();
     boolean continues =
         request.getPreviousTerm() == 0
@@ -211,17 +221,21 @@ if (log instanceof PartitionLog open) { state.setCompacted(open.compacted().info
     return new Entries(false, batches);
   }
 
-  private static Entries compactedPart(Source source, ReplicaFetchRequest request) throws IOException {
-  if (!(source.log() instanceof PartitionLog log)) { return Entries.CHANGED; }
-  try {
-    return Objects.requireNonNullElse(log.compacted().read(file -> CompactedTransfer.serve(file, request)), Entries.CHANGED);
-  } catch (CorruptLogException e) {
-    source.onFailure().accept(e);
-    throw e;
+  private static Entries compactedPart(Source source, ReplicaFetchRequest request)
+      throws IOException {
+    if (!(source.log() instanceof PartitionLog log)) {
+      return Entries.CHANGED;
+    }
+    try {
+      return Objects.requireNonNullElse(
+          log.compacted().read(file -> CompactedTransfer.serve(file, request)), Entries.CHANGED);
+    } catch (CorruptLogException e) {
+      source.onFailure().accept(e);
+      throw e;
+    }
   }
-}
 
-/** Computes digests of the requested entry ranges. */
+  /** Computes digests of the requested entry ranges. */
   public PartitionDigestsResponse digests(PartitionDigestsRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {

@@ -1,8 +1,5 @@
 package io.millrace.broker.replica.repair;
 
-import java.util.Optional;
-import java.util.stream.Stream;
-import java.util.function.Predicate;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
@@ -18,14 +15,18 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * The repair strategy for a log that may lack acknowledged entries: keep the prefix that matches a
- * source chosen by {@link ResyncPlanner}, then copy the rest of the source's log, its compacted file and its checkpoint.
+ * source chosen by {@link ResyncPlanner}, then copy the rest of the source's log, its compacted
+ * file and its checkpoint.
  *
  * <p>Entries are appended normally, so an interrupted resync leaves a valid log to resume from.
  */
@@ -98,7 +99,10 @@ final class Resync {
     }
     if (source != null) {
       removeDivergentEntries(local, source);
-      copyEntries(source, source.lastIndex()); } copyCompacted(source, peers); if (source != null) {
+      copyEntries(source, source.lastIndex());
+    }
+    copyCompacted(source, peers);
+    if (source != null) {
       copyCheckpoint(source);
     }
     return state.lossPermitted() ? acceptLocalLog() : Outcome.DONE;
@@ -107,7 +111,9 @@ final class Resync {
   /** Accepts the loss of all entries before and after the local log. */
   Outcome acceptLocalLog() throws IOException {
     target.checkpoints().quarantineAbove(target.log().lastIndex());
-    if (target.log().firstStoredOffset() == target.log().logStartOffset()) { target.salvage.acceptLossBefore(target.log().firstIndex()); }
+    if (target.log().firstStoredOffset() == target.log().logStartOffset()) {
+      target.salvage.acceptLossBefore(target.log().firstIndex());
+    }
     return Outcome.DONE;
   }
 
@@ -199,18 +205,32 @@ final class Resync {
     throw new SourceChangedException(source, "it has not written entry " + (last + 1));
   }
 
-  /** Copies a compacted file unless the local one reaches the first segment. The source's is preferred, but any peer whose log is a prefix of the local log has compacted the same records. */
-private void copyCompacted(PeerLog source, List<PeerLog> peers) throws IOException, InterruptedException {
-  PartitionLog log = target.log();
-  long start = log.logStartOffset();
-  if (log.compacted().info().getEndOffset() >= start) { return; }
-  long lastTerm = ReplicaSource.lastTerm(target.context.disk(), log);
-  Predicate<PeerLog> isPrefix = peer -> peer.lastTerm() == (peer.lastIndex() == log.lastIndex() ? lastTerm : log.termAt(peer.lastIndex()));
-  Optional<PeerLog> donor = Stream.concat(Stream.ofNullable(source), peers.stream().filter(isPrefix)).filter(peer -> peer.hasCompactedBefore(start)).findFirst();
-  if (donor.isPresent()) { CompactedTransfer.copy(donor.get(), target); }
-}
+  /**
+   * Copies a compacted file unless the local one reaches the first segment. The source's is
+   * preferred, but any peer whose log is a prefix of the local log has compacted the same records.
+   */
+  private void copyCompacted(PeerLog source, List<PeerLog> peers)
+      throws IOException, InterruptedException {
+    PartitionLog log = target.log();
+    long start = log.logStartOffset();
+    if (log.compacted().info().getEndOffset() >= start) {
+      return;
+    }
+    long lastTerm = ReplicaSource.lastTerm(target.context.disk(), log);
+    Predicate<PeerLog> isPrefix =
+        peer ->
+            peer.lastTerm()
+                == (peer.lastIndex() == log.lastIndex() ? lastTerm : log.termAt(peer.lastIndex()));
+    Optional<PeerLog> donor =
+        Stream.concat(Stream.ofNullable(source), peers.stream().filter(isPrefix))
+            .filter(peer -> peer.hasCompactedBefore(start))
+            .findFirst();
+    if (donor.isPresent()) {
+      CompactedTransfer.copy(donor.get(), target);
+    }
+  }
 
-/** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
+  /** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();
     Checkpoint checkpoint = target.fetchCheckpoint(source);

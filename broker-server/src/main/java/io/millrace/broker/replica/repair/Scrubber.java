@@ -44,7 +44,7 @@ public final class Scrubber {
 
   private static final int COMPACTED_STEP_BYTES = 1 << 20;
 
-private final Disk disk;
+  private final Disk disk;
   private final HardStateStore hardState;
   private final RateThrottler throttler;
   private final long intervalMillis;
@@ -115,21 +115,33 @@ private final Disk disk;
       }
       hardState.saveScrubProgress(group, firstIndex, state.lastScrubMillis());
     }
-    if (verifyCompacted(target)) { hardState.saveScrubProgress(group, 0, wallClockMillis.getAsLong()); } }
+    if (verifyCompacted(target)) {
+      hardState.saveScrubProgress(group, 0, wallClockMillis.getAsLong());
+    }
+  }
 
-/** Returns whether the whole compacted file, if there is one, was read and is intact. */
-private boolean verifyCompacted(Target target) {
- PartitionLog log = target.log();
- try {
-  long bytes = log.compacted().info().getBytes();
-  long offset = log.verifyCompacted(0, COMPACTED_STEP_BYTES);
-  while (offset >= 0) { throttle(Math.min(bytes, COMPACTED_STEP_BYTES)); offset = log.verifyCompacted(offset, COMPACTED_STEP_BYTES); }
-  checkedBytes.add(bytes);
-  return true;
- } catch (CorruptLogException e) { corruptSegments.increment(); target.onFailure().accept(e);
- } catch (IOException e) { if (!stopped && !log.isClosed()) { LOG.warn("{}: cannot scrub the compacted file", target.spec().displayName(), e); } }
- return false;
-}
+  /** Returns whether the whole compacted file, if there is one, was read and is intact. */
+  private boolean verifyCompacted(Target target) {
+    PartitionLog log = target.log();
+    try {
+      long bytes = log.compacted().info().getBytes();
+      long offset = log.verifyCompacted(0, COMPACTED_STEP_BYTES);
+      while (offset >= 0) {
+        throttle(Math.min(bytes, COMPACTED_STEP_BYTES));
+        offset = log.verifyCompacted(offset, COMPACTED_STEP_BYTES);
+      }
+      checkedBytes.add(bytes);
+      return true;
+    } catch (CorruptLogException e) {
+      corruptSegments.increment();
+      target.onFailure().accept(e);
+    } catch (IOException e) {
+      if (!stopped && !log.isClosed()) {
+        LOG.warn("{}: cannot scrub the compacted file", target.spec().displayName(), e);
+      }
+    }
+    return false;
+  }
 
   /** Returns the segment's fault, or null if it is intact, deleted or temporarily unreadable. */
   private RuntimeException verify(Target target, Path segment) {

@@ -1,41 +1,43 @@
 package io.millrace.broker.replica.compaction;
 
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.TestBatches;
-import io.millrace.common.Header;
-import java.util.UUID;
-import java.util.Map;
-import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.common.Compression;
-import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.log.OffsetAndTimestamp;
-import io.millrace.broker.io.KillPoints;
-import io.millrace.protocol.batch.RecordView;
-import io.millrace.broker.log.PartitionLog;
-import java.util.Random;
-import java.util.ArrayList;
-import io.millrace.broker.log.RecoveryHint;
-import io.millrace.protocol.batch.BatchHeader;
-import java.nio.ByteBuffer;
-import io.millrace.broker.log.FetchSlice;
-import java.util.Arrays;
-import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.BatchReader;
-import java.util.List;
-import io.millrace.broker.state.message.CleanPoint;
-import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.broker.log.LogListener;
-import java.nio.file.Path;
-import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.protocol.message.CompactedInfo;
-import java.util.HashMap;
-import java.io.IOException;
-import io.millrace.broker.log.compacted.CompactedFile;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-/** A log on a simulated disk, and a list of all its records from which a map derives the survivors. */
+import io.millrace.broker.io.KillPoints;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.OffsetAndTimestamp;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.compacted.CompactedFile;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.common.Compression;
+import io.millrace.common.Header;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.CompactedInfo;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.UUID;
+
+/**
+ * A log on a simulated disk, and a list of all its records from which a map derives the survivors.
+ */
 final class CompactedLogModel implements KillPoints.Scenario {
 
   static final Path DIRECTORY = Path.of("/log");
@@ -60,19 +62,36 @@ final class CompactedLogModel implements KillPoints.Scenario {
     random = new Random(seed);
   }
 
-  @Override public SimulatedDisk disk() { return disk; }
-
-  @Override public void died() {}
-
-  /** Opens the log with {@code fsync=os}, and forgets the records that it has lost. */
-  @Override public void start() throws IOException {
-    log = PartitionLog.open(disk, DIRECTORY, IDENTITY, new LogConfig(FsyncPolicy.OS, 0, 1024), new RecoveryHint(0, null, true), LogListener.NONE);
-    all.subList((int) log.logEndOffset(), all.size()).clear();
-    CompactedInfo file = log.compacted().info();
-    point = CleanPoint.newBuilder().setEndOffset(file.getEndOffset()).setTombstoneHorizon(file.getTombstoneHorizon()).build();
+  @Override
+  public SimulatedDisk disk() {
+    return disk;
   }
 
-  @Override public void work() throws IOException {
+  @Override
+  public void died() {}
+
+  /** Opens the log with {@code fsync=os}, and forgets the records that it has lost. */
+  @Override
+  public void start() throws IOException {
+    log =
+        PartitionLog.open(
+            disk,
+            DIRECTORY,
+            IDENTITY,
+            new LogConfig(FsyncPolicy.OS, 0, 1024),
+            new RecoveryHint(0, null, true),
+            LogListener.NONE);
+    all.subList((int) log.logEndOffset(), all.size()).clear();
+    CompactedInfo file = log.compacted().info();
+    point =
+        CleanPoint.newBuilder()
+            .setEndOffset(file.getEndOffset())
+            .setTombstoneHorizon(file.getTombstoneHorizon())
+            .build();
+  }
+
+  @Override
+  public void work() throws IOException {
     start();
     for (int round = 0; round < 2; round++) {
       append(6);
@@ -82,7 +101,8 @@ final class CompactedLogModel implements KillPoints.Scenario {
 
   void append(int batches) throws IOException {
     for (int i = 0; i < batches; i++) {
-      var writer = new BatchWriter(random.nextInt(4) == 0 ? Compression.GZIP : Compression.NONE, 1 << 20);
+      var writer =
+          new BatchWriter(random.nextInt(4) == 0 ? Compression.GZIP : Compression.NONE, 1 << 20);
       for (int count = 1 + random.nextInt(8); count > 0; count--) {
         RecordView record = randomRecord();
         writer.tryAppend(record.timestamp(), record.key(), record.value(), record.headers());
@@ -90,7 +110,10 @@ final class CompactedLogModel implements KillPoints.Scenario {
       }
       logTime += 1000;
       long index = log.lastIndex();
-      log.append(List.of(new BatchEntry(index + 1, 1, TestBatches.time(logTime)), new BatchEntry(index + 2, 1, writer.build(-1, (short) -1, -1))));
+      log.append(
+          List.of(
+              new BatchEntry(index + 1, 1, TestBatches.time(logTime)),
+              new BatchEntry(index + 2, 1, writer.build(-1, (short) -1, -1))));
     }
   }
 
@@ -99,21 +122,25 @@ final class CompactedLogModel implements KillPoints.Scenario {
     byte[] value = new byte[random.nextInt(maxValueBytes)];
     Arrays.fill(value, (byte) all.size());
     List<Header> headers = random.nextBoolean() ? List.of() : List.of(new Header("h", key));
-    return new RecordView(all.size(), random.nextInt(1000) - 1, key, random.nextInt(4) == 0 ? null : value, headers);
+    return new RecordView(
+        all.size(), random.nextInt(1000) - 1, key, random.nextInt(4) == 0 ? null : value, headers);
   }
 
   /** Compacts up to a new clean point, deleting the covered segments after each pass. */
   void compact(long endOffset, long horizon) throws IOException {
     point = CleanPoint.newBuilder().setEndOffset(endOffset).setTombstoneHorizon(horizon).build();
     while (Compactor.isNeeded(log.compacted(), point, logStartOffset)) {
-      new Compactor(log, point, logStartOffset, logTime, new Compactor.Limits(maxKeys, 0, CHUNK_MILLIS)).run();
+      new Compactor(
+              log, point, logStartOffset, logTime, new Compactor.Limits(maxKeys, 0, CHUNK_MILLIS))
+          .run();
       long covered = Math.max(logStartOffset, log.compacted().info().getEndOffset());
       log.prefix().drop(log.prefix().firstIndexAbove(covered, log.lastIndex()));
       log.prefix().deleteDropped(0, 0, 0);
     }
   }
 
-  @Override public void check() throws IOException, InvalidBatchException {
+  @Override
+  public void check() throws IOException, InvalidBatchException {
     assertThat(log.firstStoredOffset()).isLessThanOrEqualTo(logStartOffset);
     assertThat(disk.list(DIRECTORY)).noneMatch(path -> path.toString().endsWith(".tmp"));
     assertThat(read(logStartOffset)).isEqualTo(expected(logStartOffset));
@@ -121,7 +148,13 @@ final class CompactedLogModel implements KillPoints.Scenario {
     long from = random.nextLong(logStartOffset, all.size() + 1L);
     assertThat(read(from)).isEqualTo(expected(from));
     long time = random.nextInt(1000);
-    assertThat(log.offsetForTimestamp(time, from, all.size())).isEqualTo(expected(from).stream().filter(record -> record.timestamp() >= time).map(record -> new OffsetAndTimestamp(record.offset(), record.timestamp())).findFirst().orElse(null));
+    assertThat(log.offsetForTimestamp(time, from, all.size()))
+        .isEqualTo(
+            expected(from).stream()
+                .filter(record -> record.timestamp() >= time)
+                .map(record -> new OffsetAndTimestamp(record.offset(), record.timestamp()))
+                .findFirst()
+                .orElse(null));
   }
 
   private List<RecordView> expected(long from) {
@@ -131,21 +164,36 @@ final class CompactedLogModel implements KillPoints.Scenario {
     for (RecordView record : all.subList(0, end)) {
       latest.put(record.key() == null ? record : ByteBuffer.wrap(record.key()), record);
     }
-    latest.values().removeIf(record -> record.key() != null && record.value() == null && record.offset() < file.getTombstoneHorizon());
-    return all.stream().skip(from).filter(record -> record.offset() >= end - 1 || latest.containsValue(record)).toList();
+    latest
+        .values()
+        .removeIf(
+            record ->
+                record.key() != null
+                    && record.value() == null
+                    && record.offset() < file.getTombstoneHorizon());
+    return all.stream()
+        .skip(from)
+        .filter(record -> record.offset() >= end - 1 || latest.containsValue(record))
+        .toList();
   }
 
   private List<RecordView> read(long from) throws IOException, InvalidBatchException {
     List<RecordView> records = new ArrayList<>();
     long position = from;
     while (position < log.logEndOffset()) {
-      FetchSlice slice = log.sliceCompacted(position, 1 + random.nextInt(30), 1 + random.nextInt(2000));
-      if (slice == null) { slice = log.slice(position, Long.MAX_VALUE, 2000); }
+      FetchSlice slice =
+          log.sliceCompacted(position, 1 + random.nextInt(30), 1 + random.nextInt(2000));
+      if (slice == null) {
+        slice = log.slice(position, Long.MAX_VALUE, 2000);
+      }
       assertThat(slice.isEmpty()).as("no batch at offset %d", position).isFalse();
       for (ByteBuffer batch : BatchReader.split(TestBatches.bytesOf(slice))) {
-        assertThat(position).isBetween(BatchHeader.baseOffset(batch, 0), BatchHeader.nextOffset(batch, 0) - 1);
+        assertThat(position)
+            .isBetween(BatchHeader.baseOffset(batch, 0), BatchHeader.nextOffset(batch, 0) - 1);
         for (RecordView record : BatchReader.records(batch, 1 << 20)) {
-          if (record.offset() >= position) { records.add(record); }
+          if (record.offset() >= position) {
+            records.add(record);
+          }
         }
         position = BatchHeader.nextOffset(batch, 0);
       }

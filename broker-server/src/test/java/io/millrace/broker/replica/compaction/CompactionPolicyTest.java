@@ -1,20 +1,22 @@
 package io.millrace.broker.replica.compaction;
 
-import io.millrace.broker.log.SegmentSummary;
-import io.millrace.protocol.message.TopicSettings;
-import org.junit.jupiter.api.Test;
-import java.util.List;
-import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.broker.state.message.CleanPoint;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.broker.log.SegmentSummary;
+import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.TopicSettings;
+import java.util.List;
+import org.junit.jupiter.api.Test;
 
 class CompactionPolicyTest {
 
   /** Each has 100 bytes, 10 offsets and 10 seconds. The first is compacted and the last active. */
-  private static final List<SegmentSummary> SEGMENTS = List.of(segment(0), segment(1), segment(2), segment(3));
+  private static final List<SegmentSummary> SEGMENTS =
+      List.of(segment(0), segment(1), segment(2), segment(3));
 
-  private final TopicSettings.Builder settings = TopicSettings.newBuilder().setTombstoneRetentionMillis(500);
+  private final TopicSettings.Builder settings =
+      TopicSettings.newBuilder().setTombstoneRetentionMillis(500);
   private long now = 40_000;
 
   @Test
@@ -52,12 +54,20 @@ class CompactionPolicyTest {
     now += 499;
     assertThat(policy().advanceHorizon(point, file.build(), now).getTombstoneHorizon()).isZero();
     now++;
-    assertThat(policy().advanceHorizon(point, file.build(), now).getTombstoneHorizon()).isEqualTo(10);
+    assertThat(policy().advanceHorizon(point, file.build(), now).getTombstoneHorizon())
+        .isEqualTo(10);
   }
 
-  private CompactionPolicy policy() { return new CompactionPolicy(settings.build(), age -> now); }
+  private CompactionPolicy policy() {
+    return new CompactionPolicy(settings.build(), age -> now);
+  }
 
-  private static CompactedInfo file(long bytes) { return CompactedInfo.newBuilder().setEndOffset(10).setBytes(bytes).build(); }
+  private static CompactedInfo file(long bytes) {
+    return CompactedInfo.newBuilder().setEndOffset(10).setBytes(bytes).build();
+  }
 
-  private static SegmentSummary segment(long n) { return new SegmentSummary(10 * n, 10 * n + 10, n + 1, n + 1, 100, 0, 10_000 * n, 10_000 * n + 10_000, n < 3); }
+  private static SegmentSummary segment(long n) {
+    return new SegmentSummary(
+        10 * n, 10 * n + 10, n + 1, n + 1, 100, 0, 10_000 * n, 10_000 * n + 10_000, n < 3);
+  }
 }

@@ -1,37 +1,42 @@
 package io.millrace.broker.replica.compaction;
 
-import net.jqwik.api.Example;
-import io.millrace.broker.log.TestBatches;
-import net.jqwik.api.Property;
-import io.millrace.common.Compression;
-import io.millrace.broker.io.KillPoints;
-import io.millrace.protocol.batch.RecordView;
-import io.millrace.broker.log.PartitionLog;
-import java.util.Random;
-import io.millrace.protocol.batch.BatchHeader;
-import java.util.ArrayList;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.log.FetchSlice;
-import java.nio.ByteBuffer;
-import io.millrace.protocol.batch.BatchWriter;
-import net.jqwik.api.constraints.IntRange;
-import io.millrace.broker.log.compacted.CompactedFileWriter;
-import java.util.List;
-import io.millrace.protocol.batch.BatchReader;
-import java.util.TreeMap;
-import net.jqwik.api.ForAll;
-import io.millrace.protocol.batch.RecordCursor;
-import io.millrace.protocol.message.CompactedInfo;
-import java.io.IOException;
-import io.millrace.broker.log.compacted.CompactedFile;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.broker.io.KillPoints;
+import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.TestBatches;
+import io.millrace.broker.log.compacted.CompactedFile;
+import io.millrace.broker.log.compacted.CompactedFileWriter;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.common.Compression;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.batch.RecordCursor;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.CompactedInfo;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.TreeMap;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.constraints.IntRange;
 
 /** Compares compaction with a map of the latest records, with and without disk faults. */
 class CompactorProperties {
 
   @Property(tries = 60)
-  void keepsTheLatestRecordOfEachKey(@ForAll long seed, @ForAll @IntRange(min = 2, max = 25) int maxKeys, @ForAll boolean largeValues) throws Exception {
+  void keepsTheLatestRecordOfEachKey(
+      @ForAll long seed,
+      @ForAll @IntRange(min = 2, max = 25) int maxKeys,
+      @ForAll boolean largeValues)
+      throws Exception {
     var model = new CompactedLogModel(seed);
     var random = new Random(seed);
     model.maxKeys = maxKeys;
@@ -67,7 +72,8 @@ class CompactorProperties {
     often.compact(end / 2, 0);
     often.compact(end, end / 2);
 
-    assertThat(often.log.compacted().info().getDigest()).isEqualTo(once.log.compacted().info().getDigest());
+    assertThat(often.log.compacted().info().getDigest())
+        .isEqualTo(once.log.compacted().info().getDigest());
   }
 
   @Property(tries = 2)
@@ -76,7 +82,8 @@ class CompactorProperties {
   }
 
   @Property(tries = 30)
-  void aFailedPassChangesNothing(@ForAll long seed, @ForAll @IntRange(max = 2) int fault) throws Exception {
+  void aFailedPassChangesNothing(@ForAll long seed, @ForAll @IntRange(max = 2) int fault)
+      throws Exception {
     var model = withBatches(seed, 20);
     long end = model.log.logEndOffset();
     model.compact(end / 2, 0);
@@ -105,9 +112,15 @@ class CompactorProperties {
     int size = model.disk.content(CompactedLogModel.FILE).length;
     for (int bit = 0; bit < size * 8; bit++) {
       model.disk.flip(CompactedLogModel.FILE, bit / 8, bit % 8);
-      assertThatThrownBy(() -> {
-        try (var file = new CompactedFile(model.disk, CompactedLogModel.FILE)) { file.scan(0, (batch, position) -> true); }
-      }, "bit %d", bit).isInstanceOf(CompactedFile.CorruptException.class);
+      assertThatThrownBy(
+              () -> {
+                try (var file = new CompactedFile(model.disk, CompactedLogModel.FILE)) {
+                  file.scan(0, (batch, position) -> true);
+                }
+              },
+              "bit %d",
+              bit)
+          .isInstanceOf(CompactedFile.CorruptException.class);
       model.disk.flip(CompactedLogModel.FILE, bit / 8, bit % 8);
     }
   }
@@ -119,7 +132,8 @@ class CompactorProperties {
     model.disk.flip(CompactedLogModel.FILE, 70, 0);
 
     assertThatThrownBy(() -> model.compact(61, 0)).isInstanceOf(CorruptLogException.class);
-    assertThatThrownBy(() -> model.log.sliceCompacted(59, 1, 1)).isInstanceOf(CorruptLogException.class);
+    assertThatThrownBy(() -> model.log.sliceCompacted(59, 1, 1))
+        .isInstanceOf(CorruptLogException.class);
     assertThat(model.log.firstStoredOffset()).isZero();
     assertThat(model.disk.exists(CompactedLogModel.FILE)).isFalse();
   }
@@ -156,7 +170,12 @@ class CompactorProperties {
       intervals.put(model.log.logEndOffset(), (round + 1) * 1000L / CompactedLogModel.CHUNK_MILLIS);
     }
 
-    assertThat(model.log.compacted().chunks()).hasSizeGreaterThan(2).allSatisfy(chunk -> assertThat(chunk.getLogTimeMillis() / CompactedLogModel.CHUNK_MILLIS).isEqualTo(intervals.ceilingEntry(chunk.getEndOffset()).getValue()));
+    assertThat(model.log.compacted().chunks())
+        .hasSizeGreaterThan(2)
+        .allSatisfy(
+            chunk ->
+                assertThat(chunk.getLogTimeMillis() / CompactedLogModel.CHUNK_MILLIS)
+                    .isEqualTo(intervals.ceilingEntry(chunk.getEndOffset()).getValue()));
   }
 
   @Example
@@ -170,13 +189,17 @@ class CompactorProperties {
     record.next();
     PartitionLog log = withBatches(1, 0).log;
     try (var output = log.compacted().replace(0)) {
-      var writer = new CompactedFileWriter(output, CompactedInfo.newBuilder().setEndOffset(offset + 1).build(), 1, 1);
+      var writer =
+          new CompactedFileWriter(
+              output, CompactedInfo.newBuilder().setEndOffset(offset + 1).build(), 1, 1);
       writer.append(record, 0);
       writer.commit();
     }
 
     List<RecordView> read = new ArrayList<>();
-    for (ByteBuffer each : BatchReader.split(TestBatches.bytesOf(log.sliceCompacted(0, 1, 1)))) { read.addAll(BatchReader.records(each, 1000)); }
+    for (ByteBuffer each : BatchReader.split(TestBatches.bytesOf(log.sliceCompacted(0, 1, 1)))) {
+      read.addAll(BatchReader.records(each, 1000));
+    }
     assertThat(read).extracting(RecordView::offset).containsExactly(offset);
   }
 

@@ -150,7 +150,8 @@ final class RepairScenario implements KillPoints.Scenario {
                         leader.lastIndex(),
                         failure -> {
                           throw new AssertionError(failure);
-                        }, () -> {})));
+                        },
+                        () -> {})));
   }
 
   /** One peer was salvaged after the same corruption; the other never received the entries. */
@@ -175,7 +176,18 @@ final class RepairScenario implements KillPoints.Scenario {
         on,
         group ->
             new ReplicaSource.Source(
-                "", false, 0, 0, log, whole, whole, 8, 0, log.lastIndex(), failure -> {}, () -> {}));
+                "",
+                false,
+                0,
+                0,
+                log,
+                whole,
+                whole,
+                8,
+                0,
+                log.lastIndex(),
+                failure -> {},
+                () -> {}));
   }
 
   private CorruptLog inspectCorruption() throws IOException {

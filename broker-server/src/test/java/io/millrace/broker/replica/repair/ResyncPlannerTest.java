@@ -1,9 +1,9 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.protocol.message.CompactedInfo;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.protocol.message.CompactedInfo;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Arbitraries;
@@ -40,7 +40,8 @@ class ResyncPlannerTest {
         terms,
         List.of(),
         false,
-        0, CompactedInfo.getDefaultInstance());
+        0,
+        CompactedInfo.getDefaultInstance());
   }
 
   private static ResyncPlanner.Choice choose(
@@ -63,7 +64,8 @@ class ResyncPlannerTest {
         EpochTable.of(new long[0], new long[0]),
         List.of(),
         false,
-        0, CompactedInfo.getDefaultInstance());
+        0,
+        CompactedInfo.getDefaultInstance());
   }
 
   @Example
@@ -237,7 +239,8 @@ class ResyncPlannerTest {
             table(its, sourceFirst),
             List.of(),
             false,
-            0, CompactedInfo.getDefaultInstance());
+            0,
+            CompactedInfo.getDefaultInstance());
 
     long keep = ResyncPlanner.lastCommonIndex(local, source);
     long first = Math.max(ownFirst, sourceFirst);

@@ -37,8 +37,8 @@ final class Cursor {
     /** The undelivered records, or null before decoding. Used only by the collecting thread. */
     ArrayDeque<RecordView> records;
 
-/** The number of undelivered records. Before decoding, it is an upper bound. */
-private long remaining;
+    /** The number of undelivered records. Before decoding, it is an upper bound. */
+    private long remaining;
 
     Batch(ByteBuffer bytes) {
       this.bytes = bytes;
@@ -110,9 +110,9 @@ private long remaining;
   long recordsLost;
 
   /** Counted separately from the offsets, which have gaps after compaction. */
-private long bufferedRecords;
+  private long bufferedRecords;
 
-private boolean awaitingMetadata;
+  private boolean awaitingMetadata;
   private long trimmedBelow;
 
   Cursor(TopicPartition partition) {
@@ -152,7 +152,8 @@ private boolean awaitingMetadata;
   void discardBuffer() {
     generation++;
     batches.clear();
-    bufferedBytes = 0; bufferedRecords = 0;
+    bufferedBytes = 0;
+    bufferedRecords = 0;
     fetchOffset = position;
     lastFetchedTerm = 0;
     fetch = null;
@@ -163,12 +164,17 @@ private boolean awaitingMetadata;
     batches.addLast(batch);
     bufferedBytes += batch.bytes.remaining();
     long records = Integer.toUnsignedLong(BatchHeader.recordCount(batch.bytes, 0)); // Unverified.
-setRemaining(batch, Math.min(records, batch.nextOffset - fetchOffset)); fetchOffset = batch.nextOffset;
+    setRemaining(batch, Math.min(records, batch.nextOffset - fetchOffset));
+    fetchOffset = batch.nextOffset;
     // Compacted batches have no term.
-lastFetchedTerm = Math.max(0, BatchHeader.partitionLeaderEpoch(batch.bytes, 0)); }
+    lastFetchedTerm = Math.max(0, BatchHeader.partitionLeaderEpoch(batch.bytes, 0));
+  }
 
-/** Updates the number of undelivered records in a buffered batch. */
-void setRemaining(Batch batch, long records) { bufferedRecords += records - batch.remaining; batch.remaining = records; }
+  /** Updates the number of undelivered records in a buffered batch. */
+  void setRemaining(Batch batch, long records) {
+    bufferedRecords += records - batch.remaining;
+    batch.remaining = records;
+  }
 
   /** Drops the newest batches until at most {@code maxBytes} remain. They are fetched again. */
   void trimBuffer(long maxBytes) {
@@ -176,7 +182,8 @@ void setRemaining(Batch batch, long records) { bufferedRecords += records - batc
       return;
     }
     trimmedBelow = Math.max(trimmedBelow, fetchOffset);
-    while (bufferedBytes > maxBytes) { setRemaining(batches.getLast(), 0);
+    while (bufferedBytes > maxBytes) {
+      setRemaining(batches.getLast(), 0);
       bufferedBytes -= batches.removeLast().bytes.remaining();
     }
     // lastFetchedTerm stays valid, because it is an upper bound for every earlier offset.

@@ -92,7 +92,8 @@ final class FetchCollector {
     credit.charge(cursor, out.size() - sizeBefore);
     cursor.lastDeliveryTurn = state.nextTurn();
     cursor.paused |= pause;
-    cursor.setRemaining(batch, batch.records.size()); if (batch.records.isEmpty()) {
+    cursor.setRemaining(batch, batch.records.size());
+    if (batch.records.isEmpty()) {
       cursor.position = batch.nextOffset;
       cursor.bufferedBytes -= cursor.batches.removeFirst().bytes.remaining();
     } else {

@@ -68,10 +68,11 @@ final class FetchFixture {
     responses.onResponse(fetch, response.build(), Unpooled.EMPTY_BUFFER);
   }
 
-  /** Returns a batch of which only the offsets and the size are valid. */
+  /** Returns a batch of which only the offsets, the record count and the size are valid. */
   static Cursor.Batch batch(long baseOffset, int records, int bytes) {
     ByteBuffer batch = ByteBuffer.allocate(bytes).putLong(0, baseOffset);
     batch.putInt(BatchHeader.BATCH_LENGTH_OFFSET, bytes - 12);
+    batch.putInt(BatchHeader.RECORD_COUNT_OFFSET, records);
     return new Cursor.Batch(batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, records - 1));
   }
 }

@@ -9,6 +9,7 @@ import io.millrace.protocol.message.FetchResult;
 import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -28,6 +29,15 @@ class FetchResponseHandlerTest {
   void detectsBacklogFromReadableEnd(long readableEnd) {
     respond(FetchResult.newBuilder().setReadableEnd(readableEnd), new byte[0]);
     assertThat(cursor.mayHaveBacklog).isEqualTo(readableEnd > 0);
+  }
+
+  @Test
+  void gapsInACompactedBatchUseNoCredit() {
+    ByteBuffer batch = FetchFixture.batch(0, 1000, BatchHeader.SIZE).bytes;
+    respond(FetchResult.newBuilder(), batch.putInt(BatchHeader.RECORD_COUNT_OFFSET, 3).array());
+
+    assertThat(cursor.fetchOffset).isEqualTo(1000);
+    assertThat(cursor.inFlight()).isEqualTo(3);
   }
 
   /** The second of three batches is overwritten from the given byte to its end. */

@@ -1,27 +1,30 @@
 package io.millrace.tools.fault.torture;
 
-import java.util.Map;
-import io.millrace.client.admin.TopicSpec;
-import java.util.HashSet;
 import io.millrace.client.admin.CleanupPolicy;
-import io.millrace.tools.cli.Waits;
-import io.millrace.client.internal.inspect.RecordScanner;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.tools.fault.Violation;
-import java.time.Duration;
-import java.util.Random;
-import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.serialization.Serdes;
-import java.util.Set;
-import java.nio.ByteBuffer;
-import java.util.Collections;
-import io.millrace.client.producer.Producer;
-import io.millrace.common.TopicPartition;
-import java.util.Objects;
-import java.util.HashMap;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.client.internal.inspect.RecordScanner;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.fault.Violation;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Random;
+import java.util.Set;
+
 /**
- * Updates and deletes keys in a topic that is compacted every few seconds. Every scan must find the latest value of each live key. Deleted keys are never reused, so the final scan reveals any that came back.
+ * Updates and deletes keys in a topic that is compacted every few seconds. Every scan must find the
+ * latest value of each live key. Deleted keys are never reused, so the final scan reveals any that
+ * came back.
  */
 final class CompactionWorkload implements TortureWorkload {
 
@@ -42,8 +45,19 @@ final class CompactionWorkload implements TortureWorkload {
 
   CompactionWorkload(Context context) throws InterruptedException {
     this.context = context;
-    context.createTopic(TopicSpec.builder(TOPIC).partitions(1).replicas(3).cleanupPolicy(CleanupPolicy.COMPACT).tombstoneRetention(Duration.ofSeconds(3)).maxCompactionLag(Duration.ofSeconds(3)).build());
-    var config = ProducerConfig.builder().requestTimeout(Duration.ofSeconds(2)).deliveryTimeout(Duration.ofSeconds(10)).build();
+    context.createTopic(
+        TopicSpec.builder(TOPIC)
+            .partitions(1)
+            .replicas(3)
+            .cleanupPolicy(CleanupPolicy.COMPACT)
+            .tombstoneRetention(Duration.ofSeconds(3))
+            .maxCompactionLag(Duration.ofSeconds(3))
+            .build());
+    var config =
+        ProducerConfig.builder()
+            .requestTimeout(Duration.ofSeconds(2))
+            .deliveryTimeout(Duration.ofSeconds(10))
+            .build();
     producer = context.client().producer(config, Serdes.string(), Serdes.bytes());
   }
 
@@ -54,14 +68,24 @@ final class CompactionWorkload implements TortureWorkload {
     random.nextBytes(value);
     // High slots are rarely written, so their values must survive many compactions.
     write(random.nextInt(1 + random.nextInt(KEYS)), random.nextInt(5) == 0 ? null : value);
-    if (random.nextInt(20) == 0) { scan(); }
+    if (random.nextInt(20) == 0) {
+      scan();
+    }
     return Duration.ofMillis(100);
   }
 
   private void write(int slot, byte[] value) throws InterruptedException {
     String key = slot + "." + generations[slot];
-    var ack = context.history().call(value == null ? "delete-key" : "update-key", key, () -> producer.send(ProducerRecord.of(TOPIC, key, value)));
-    if (ack.isOk()) { endOffset = ack.value().offset() + 1; }
+    var ack =
+        context
+            .history()
+            .call(
+                value == null ? "delete-key" : "update-key",
+                key,
+                () -> producer.send(ProducerRecord.of(TOPIC, key, value)));
+    if (ack.isOk()) {
+      endOffset = ack.value().offset() + 1;
+    }
     if (ack.isOk() && value != null) {
       live.put(key, ByteBuffer.wrap(value));
       return;
@@ -69,21 +93,43 @@ final class CompactionWorkload implements TortureWorkload {
     // After a failed write, the key is no longer checked.
     live.remove(key);
     generations[slot]++;
-    if (ack.isOk()) { deleted.add(key); }
+    if (ack.isOk()) {
+      deleted.add(key);
+    }
   }
 
   /** Checks the live keys. Returns all keys that have a value, or null if the scan timed out. */
   private Set<String> scan() {
     var table = new HashMap<String, ByteBuffer>();
     scannedRecords = 0;
-    try (var scanner = new RecordScanner(context.client(), Map.of(PARTITION, 0L), Map.of(PARTITION, endOffset), DataLossPolicy.FAIL)) {
-      for (var record = scanner.poll(SCAN_TIMEOUT); record != null; record = scanner.poll(SCAN_TIMEOUT)) {
-        table.put(Serdes.string().deserialize(record.key()), record.value() == null ? null : ByteBuffer.wrap(record.value()));
+    try (var scanner =
+        new RecordScanner(
+            context.client(),
+            Map.of(PARTITION, 0L),
+            Map.of(PARTITION, endOffset),
+            DataLossPolicy.FAIL)) {
+      for (var record = scanner.poll(SCAN_TIMEOUT);
+          record != null;
+          record = scanner.poll(SCAN_TIMEOUT)) {
+        table.put(
+            Serdes.string().deserialize(record.key()),
+            record.value() == null ? null : ByteBuffer.wrap(record.value()));
         scannedRecords++;
       }
-      if (!scanner.isDone()) { return null; }
+      if (!scanner.isDone()) {
+        return null;
+      }
     }
-    live.forEach((key, value) -> context.checker().check(value.equals(table.get(key)), Violation.LOST, "%s lacks the latest value of key %s", PARTITION, key));
+    live.forEach(
+        (key, value) ->
+            context
+                .checker()
+                .check(
+                    value.equals(table.get(key)),
+                    Violation.LOST,
+                    "%s lacks the latest value of key %s",
+                    PARTITION,
+                    key));
     table.values().removeIf(Objects::isNull);
     return table.keySet();
   }
@@ -91,10 +137,24 @@ final class CompactionWorkload implements TortureWorkload {
   /** Retries, because a scan that outlasts the tombstone retention may miss a deletion. */
   @Override
   public void finish() throws InterruptedException {
-    boolean clean = Waits.until(Torture.RECOVERY_TIMEOUT, 500, () -> {
-      Set<String> keys = scan();
-      return keys != null && Collections.disjoint(keys, deleted) && scannedRecords <= keys.size() + 1;
-    });
-    context.checker().check(clean, Violation.STALE, "%s still holds old values or deleted keys: %d records for %d live keys", PARTITION, scannedRecords, live.size());
+    boolean clean =
+        Waits.until(
+            Torture.RECOVERY_TIMEOUT,
+            500,
+            () -> {
+              Set<String> keys = scan();
+              return keys != null
+                  && Collections.disjoint(keys, deleted)
+                  && scannedRecords <= keys.size() + 1;
+            });
+    context
+        .checker()
+        .check(
+            clean,
+            Violation.STALE,
+            "%s still holds old values or deleted keys: %d records for %d live keys",
+            PARTITION,
+            scannedRecords,
+            live.size());
   }
 }

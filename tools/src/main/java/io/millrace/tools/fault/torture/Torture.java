@@ -45,7 +45,8 @@ public final class Torture {
           OffsetWorkload::new,
           FencingWorkload::new,
           TopicWorkload::new,
-          CompactionWorkload::new, RetentionWorkload::new);
+          CompactionWorkload::new,
+          RetentionWorkload::new);
 
   private final TestCluster cluster;
   private final History history = new History();
@@ -195,7 +196,8 @@ public final class Torture {
   private List<String> compareReplicas() throws InterruptedException {
     var problems = new ArrayList<String>();
     try {
-      for (String topic : List.of(RecordWorkload.TOPIC, RetentionWorkload.TOPIC, CompactionWorkload.TOPIC)) {
+      for (String topic :
+          List.of(RecordWorkload.TOPIC, RetentionWorkload.TOPIC, CompactionWorkload.TOPIC)) {
         var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
         for (var partition :
             Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
