@@ -285,7 +285,7 @@ final class GroupTestMember implements AutoCloseable {
         return false;
       }
       if (!isRetriable(code)) {
-        process(partition, owned, ByteBuffer.wrap(response.payload()), result.getDeliverUpTo());
+        process(partition, owned, ByteBuffer.wrap(response.payload()));
       }
       return true;
     } catch (IOException e) {
@@ -293,10 +293,10 @@ final class GroupTestMember implements AutoCloseable {
     }
   }
 
-  private void process(int partition, Held owned, ByteBuffer batches, long deliverUpTo) {
+  private void process(int partition, Held owned, ByteBuffer batches) {
     for (int at = 0; at < batches.limit(); at += (int) BatchHeader.sizeInBytes(batches, at)) {
       owned.lastTerm = BatchHeader.partitionLeaderEpoch(batches, at);
-      long end = Math.min(BatchHeader.nextOffset(batches, at), deliverUpTo);
+      long end = BatchHeader.nextOffset(batches, at);
       for (; owned.position < end; owned.position++) {
         ledger.processed(partition, owned.position);
       }

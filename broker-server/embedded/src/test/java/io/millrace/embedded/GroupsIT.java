@@ -191,7 +191,6 @@ class GroupsIT {
         (System.nanoTime() - started) / 1_000_000_000,
         acks.size(),
         ledger.handled());
-    assertThat(gauge("millrace.fetches.over.credit")).isZero();
   }
 
   private long gauge(String name) {

@@ -32,6 +32,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.Predicate;
@@ -241,8 +242,10 @@ class QueueConsumerIT extends ConsumerGroupFixture {
                 .build())
         .join();
     create(1, spec());
+    byte[] incompressible = new byte[1 << 20];
+    new Random(1).nextBytes(incompressible);
     for (int i = 0; i < 4; i++) {
-      send(ProducerRecord.of(topic, new byte[1 << 20]));
+      send(ProducerRecord.of(topic, incompressible));
     }
     var consumer = consumer(1);
     for (int i = 0; i < 4; i++) {

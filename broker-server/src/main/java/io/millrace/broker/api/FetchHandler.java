@@ -139,8 +139,7 @@ public final class FetchHandler implements RequestHandler {
         FetchResult.newBuilder()
             .setTopicId(request.getTopicId())
             .setPartition(request.getPartition())
-            .setSize(fetched.slice() == null ? 0 : fetched.slice().bytes())
-            .setDeliverUpTo(fetched.deliverUpTo());
+            .setSize(fetched.slice() == null ? 0 : fetched.slice().bytes());
     if (partition == null) {
       return result.setError(
           PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition()));

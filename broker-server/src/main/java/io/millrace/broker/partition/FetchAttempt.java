@@ -71,8 +71,7 @@ final class FetchAttempt {
 
   /** Returns the result, or null if the fetch should keep waiting. */
   FetchedData read(boolean waitIsOver) {
-    long[] deliverUpTo = FetchCredit.deliverUpTo(params);
-    readPartitions(deliverUpTo);
+    readPartitions();
     boolean enough = bytes > 0 && (bytes >= params.minBytes() || limitReached);
     if (!enough && !failed && !waitIsOver) {
       releaseSlices();
@@ -83,7 +82,7 @@ final class FetchAttempt {
       releaseSlices();
       return coordinator.throttled(budget.used(), budget.limit(), "response bytes");
     }
-    return new FetchedData(null, results(deliverUpTo), budget);
+    return new FetchedData(null, results(), budget);
   }
 
   /** Returns the bytes that {@link #read} found, even if they were too few to respond. */
@@ -91,7 +90,7 @@ final class FetchAttempt {
     return bytes;
   }
 
-  private void readPartitions(long[] deliverUpTo) {
+  private void readPartitions() {
     long budgetShare = Math.max(1, coordinator.responseBudget().available() / BUDGET_DIVISOR);
     long maxBytes = Math.min(params.maxBytes(), Math.min(budgetShare, credit.bytes()));
     int first = coordinator.firstTarget(checks.length);
@@ -119,7 +118,6 @@ final class FetchAttempt {
       }
       long records = Math.min(slice.records(), slice.nextOffset() - target.position());
       slices[i] = slice;
-      deliverUpTo[i] = target.position() + Math.min(allowed, records);
       bytes += slice.bytes();
       limitReached |= slice.nextOffset() < readable.endOffset();
       credit.consume(records, slice.bytes());
@@ -158,26 +156,21 @@ final class FetchAttempt {
     return null;
   }
 
-  private List<FetchedData.Result> results(long[] deliverUpTo) {
+  private List<FetchedData.Result> results() {
     PartitionMetrics metrics = coordinator.metrics;
     List<FetchedData.Result> results = new ArrayList<>(checks.length);
-    long deliverable = 0;
     for (int i = 0; i < checks.length; i++) {
       FetchParams.Target target = params.targets().get(i);
       if (checks[i] instanceof ReadCheck.Failed failure) {
         metrics.fetchErrors(failure.error().code()).increment();
         metrics.countIfFenced(failure.error());
-        results.add(new FetchedData.Result(failure, null, target.position()));
+        results.add(new FetchedData.Result(failure, null));
         continue;
       }
       if (slices[i] != null) {
         recordSent(target, slices[i]);
       }
-      deliverable += deliverUpTo[i] - FetchCredit.firstInFlight(target);
-      results.add(new FetchedData.Result(null, slices[i], deliverUpTo[i]));
-    }
-    if (deliverable > params.records().limit()) {
-      metrics.creditExceeded.increment();
+      results.add(new FetchedData.Result(null, slices[i]));
     }
     return results;
   }

@@ -17,9 +17,8 @@ public final class FetchedData {
    *
    * @param failure null if the partition is readable
    * @param slice the batches, or null if there are none
-   * @param deliverUpTo the offset, exclusive, up to which the credit allows delivering records
    */
-  public record Result(ReadCheck.Failed failure, FetchSlice slice, long deliverUpTo) {}
+  public record Result(ReadCheck.Failed failure, FetchSlice slice) {}
 
   private final PartitionError error;
   private final List<Result> results;

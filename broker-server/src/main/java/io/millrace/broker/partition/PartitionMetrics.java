@@ -32,7 +32,6 @@ public final class PartitionMetrics {
   final Counter fetchesParked;
   final Counter fetchesExpired;
   final Counter fetchesCancelled;
-  final Counter creditExceeded;
 
   private final MeterRegistry registry;
   private final Map<String, TopicTraffic> topics = new ConcurrentHashMap<>();
@@ -50,7 +49,6 @@ public final class PartitionMetrics {
     fetchesParked = counter("millrace.fetches.parked", "Fetches that waited for records");
     fetchesExpired = counter("millrace.fetches.expired", "Long polls that timed out");
     fetchesCancelled = counter("millrace.fetches.cancelled", "Long polls cancelled");
-    creditExceeded = counter("millrace.fetches.over.credit", "Prefetch limit violations");
     // Start these at zero, so that the first throttling shows as an increase.
     produceErrors(ErrorCode.THROTTLED);
     fetchErrors(ErrorCode.THROTTLED);

@@ -13,7 +13,7 @@ import net.jqwik.api.Provide;
 import net.jqwik.api.RandomDistribution;
 import net.jqwik.api.constraints.IntRange;
 
-/** Credit is never exceeded, and free credit always allows progress. */
+/** Credit is exceeded by at most one batch, and free credit always allows progress. */
 class CreditProperties {
 
   @Provide
@@ -35,12 +35,10 @@ class CreditProperties {
       ReaderModel reader = new ReaderModel(fixture, prefetch, cap);
       for (int step : steps) {
         step(step, fixture, reader);
-        reader.deliver();
       }
       // Every round with data left makes progress.
       for (long left = reader.recordsLeft(); left > 0; left = reader.recordsLeft()) {
         reader.fetch(1 << 20);
-        reader.deliver();
         reader.processAll();
         assertThat(reader.recordsLeft()).as("records left").isLessThan(left);
       }

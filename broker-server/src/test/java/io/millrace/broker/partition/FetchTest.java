@@ -71,7 +71,6 @@ class FetchTest {
     assertThat(fetch.result(0).getReadableEnd()).isEqualTo(9);
     assertThat(fetch.result(0).getHighWatermark()).isEqualTo(9);
     assertThat(fetch.result(0).getLastStableOffset()).isEqualTo(9);
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(9);
     assertThat(fetch.result(0).getTerm()).isEqualTo(1);
     assertThat(fetch.result(0).getLogStartOffset()).isZero();
     partition(0).raft.commitAll();
@@ -83,7 +82,6 @@ class FetchTest {
     partition(0).store(4);
     Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(5)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(3L);
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(7);
   }
 
   @Test
@@ -97,7 +95,6 @@ class FetchTest {
     assertThat(fetch.result(0).getPartition()).isEqualTo(2);
     assertThat(fetch.result(1).getPartition()).isEqualTo(1);
     assertThat(fetch.result(1).getSize()).isZero();
-    assertThat(fetch.result(1).getDeliverUpTo()).isZero();
     assertThat(fetch.result(2).getPartition()).isZero();
     assertThat(fetch.response.slices()).hasSize(2);
     assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(2);
@@ -350,13 +347,12 @@ class FetchTest {
   }
 
   @Test
-  void oneRecordOfCreditGetsAWholeBatchAndDeliversOneRecord() {
+  void oneRecordOfCreditGetsAWholeBatch() {
     partition(0).store(500);
     partition(0).store(500);
     Fetch fetch =
         completedAtOnce(fixture.fetch(request(partition(0).from(0)).setPrefetchRecords(1)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(1);
   }
 
   @Test
@@ -369,8 +365,6 @@ class FetchTest {
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchRecords(100).setInFlightRecords(75)));
     assertThat(fetch.response.slices().get(0).nextOffset()).isBetween(20L, 30L);
-    assertThat(fetch.result(0).getDeliverUpTo())
-        .isEqualTo(Math.min(25, fetch.response.slices().get(0).nextOffset()));
   }
 
   @Test
@@ -383,11 +377,6 @@ class FetchTest {
             fixture.fetch(
                 request(partition(0).from(0), partition(1).from(0), partition(2).from(0))
                     .setPrefetchRecords(10)));
-    long delivered = 0;
-    for (int i = 0; i < 3; i++) {
-      delivered += fetch.result(i).getDeliverUpTo();
-    }
-    assertThat(delivered).isEqualTo(10);
     assertThat(fetch.response.slices()).hasSize(2);
   }
 
@@ -405,7 +394,6 @@ class FetchTest {
                     .setInFlightRecords(5)));
     assertThat(fetch.result(0).getSize()).isZero();
     assertThat(fetch.result(1).getSize()).isPositive();
-    assertThat(fetch.result(1).getDeliverUpTo()).isEqualTo(3);
   }
 
   @Test
@@ -418,39 +406,5 @@ class FetchTest {
             fixture.fetch(
                 request(partition(0).from(0)).setPrefetchBytes(5000).setInFlightBytes(4999)));
     assertThat(baseOffsets(fetch.response.slices().get(0))).containsExactly(0L);
-  }
-
-  @Test
-  void advancesDeliverUpToWithoutNewRecords() {
-    partition(0).store(500);
-    partition(0).store(500);
-    // The client has processed record 0 and buffers 1..499, with a prefetch of 1.
-    Fetch fetch =
-        completedAtOnce(
-            fixture.fetch(
-                request(partition(0).from(500).setInFlightRecords(499).setProcessed(1))
-                    .setPrefetchRecords(1)
-                    .setInFlightRecords(499)
-                    .setMaxWaitMillis(0)));
-    assertThat(fetch.response.slices()).isEmpty();
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(2);
-  }
-
-  @Test
-  void bufferedRecordsOfTwoPartitionsDoNotDeadlock() {
-    partition(0).store(500);
-    partition(1).store(500);
-    // Two earlier requests left 499 undelivered records in each partition.
-    Fetch fetch =
-        completedAtOnce(
-            fixture.fetch(
-                request(
-                        partition(0).from(500).setInFlightRecords(499),
-                        partition(1).from(500).setInFlightRecords(499))
-                    .setPrefetchRecords(10)
-                    .setInFlightRecords(998)
-                    .setMaxWaitMillis(0)));
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(11);
-    assertThat(fetch.result(1).getDeliverUpTo()).isEqualTo(1);
   }
 }

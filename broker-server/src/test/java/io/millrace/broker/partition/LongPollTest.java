@@ -74,7 +74,7 @@ class LongPollTest {
     second.raft.commitAll();
     assertThat(fetch.done()).isTrue();
     assertThat(fetch.result(0).getSize()).isZero();
-    assertThat(fetch.result(1).getDeliverUpTo()).isEqualTo(2);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(2);
     assertThat(parked()).isEqualTo(1);
     assertThat(fixture.timer.waiting()).isZero();
   }
@@ -85,7 +85,7 @@ class LongPollTest {
     first.produce(Batches.plain(2, 10));
     first.produce(Batches.plain(3, 10));
     first.raft.commitAll();
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(5);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(5);
   }
 
   @Test
@@ -125,7 +125,6 @@ class LongPollTest {
     assertThat(fetch.done()).isTrue();
     assertThat(fetch.response.slices()).isEmpty();
     assertThat(fetch.result(0).getHighWatermark()).isEqualTo(3);
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(3);
     assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
     assertThat(fixture.metrics.fetchesExpired.count()).isEqualTo(1);
   }
@@ -259,7 +258,7 @@ class LongPollTest {
     assertThat(fetch.done()).as("not written yet").isFalse();
     first.raft.writeLog();
     assertThat(fetch.done()).isTrue();
-    assertThat(fetch.result(0).getDeliverUpTo()).isEqualTo(1);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(1);
   }
 
   @Test
@@ -302,6 +301,6 @@ class LongPollTest {
     second.store(3);
     assertThat(fetch.done()).isTrue();
     assertThat(fetch.result(0).getSize()).isZero();
-    assertThat(fetch.result(1).getDeliverUpTo()).isEqualTo(3);
+    assertThat(fetch.response.slices().get(0).nextOffset()).isEqualTo(3);
   }
 }

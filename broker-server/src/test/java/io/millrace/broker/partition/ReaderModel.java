@@ -8,9 +8,12 @@ import io.millrace.broker.partition.FetchFixture.Fetch;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResult;
+import java.util.Collections;
 import java.util.Iterator;
 
-/** Models a client that relies on {@code deliverUpTo} alone to respect its prefetch limit. */
+/**
+ * Models a client that reports its records in flight, and checks each response against its credit.
+ */
 final class ReaderModel {
 
   private final FetchFixture fixture;
@@ -18,8 +21,6 @@ final class ReaderModel {
   private final long cap;
   private final int partitions;
   private final long[] position;
-  private final long[] deliverUpTo;
-  private final long[] delivered;
   private final long[] processed;
 
   ReaderModel(FetchFixture fixture, long prefetch, long cap) {
@@ -28,8 +29,6 @@ final class ReaderModel {
     this.cap = cap;
     this.partitions = fixture.partitions.size();
     this.position = new long[partitions];
-    this.deliverUpTo = new long[partitions];
-    this.delivered = new long[partitions];
     this.processed = new long[partitions];
   }
 
@@ -73,44 +72,39 @@ final class ReaderModel {
 
   private void take(Fetch fetch) {
     Iterator<FetchSlice> slices = fetch.response.slices().iterator();
+    long largestLastBatch = 0;
     for (int i = 0; i < partitions; i++) {
       FetchResult result = fetch.result(i);
       assertThat(result.hasError()).isFalse();
       if (result.getSize() > 0) {
         FetchSlice slice = slices.next();
-        assertThat(baseOffsets(slice)).isNotEmpty();
+        long lastBatch = Collections.max(baseOffsets(slice));
+        largestLastBatch = Math.max(largestLastBatch, slice.nextOffset() - lastBatch);
+        if (cap > 0) {
+          assertThat(lastBatch - processed[i])
+              .as("only the last batch exceeds the cap")
+              .isLessThan(cap);
+        }
         assertThat(slice.baseOffset()).isLessThanOrEqualTo(position[i]);
         position[i] = slice.nextOffset();
       }
-      deliverUpTo[i] = Math.max(deliverUpTo[i], result.getDeliverUpTo());
-      assertThat(deliverUpTo[i])
-          .isLessThanOrEqualTo(position[i])
-          .isLessThanOrEqualTo(fixture.get(i).partition.readableEnd());
+      assertThat(position[i]).isLessThanOrEqualTo(fixture.get(i).partition.readableEnd());
+    }
+    if (largestLastBatch > 0) {
+      assertThat(inFlight() - largestLastBatch)
+          .as("only one batch exceeds the prefetch")
+          .isLessThan(prefetch);
     }
   }
 
-  /** Delivers all records that the broker allows. */
-  void deliver() {
-    long held = 0;
-    for (int i = 0; i < partitions; i++) {
-      delivered[i] = Math.max(delivered[i], deliverUpTo[i]);
-      long heldHere = delivered[i] - processed[i];
-      if (cap > 0) {
-        assertThat(heldHere).as("cap of a partition").isLessThanOrEqualTo(cap);
-      }
-      held += heldHere;
-    }
-    assertThat(held).as("delivered but unprocessed").isLessThanOrEqualTo(prefetch);
-  }
-
-  /** Processes some delivered records of one partition. */
+  /** Processes some records of one partition. */
   void process(int partition, long records) {
     int i = partition % partitions;
-    processed[i] = Math.min(delivered[i], processed[i] + records);
+    processed[i] = Math.min(position[i], processed[i] + records);
   }
 
   void processAll() {
-    System.arraycopy(delivered, 0, processed, 0, partitions);
+    System.arraycopy(position, 0, processed, 0, partitions);
   }
 
   boolean atEnd() {

@@ -8,6 +8,7 @@
  * </ul>
  *
  * <p>{@link ConsumerConfig} configures the first two, and its {@link FailurePolicy} controls
- * retries and dead letters.
+ * retries and dead letters. For jobs that many processes compete for, see {@link
+ * io.millrace.client.queue}.
  */
 package io.millrace.client.consumer;

@@ -68,10 +68,8 @@ final class FakeFetches {
     int bytes = 0;
     List<ByteBuffer> payload = new ArrayList<>();
     FetchResponse.Builder response = FetchResponse.newBuilder().setContext(cluster.context());
-    List<Long> groupState = deliverUpTo(request);
     for (FetchPartition requested : request.getPartitionsList()) {
-      FetchResult.Builder result =
-          result(requested).setDeliverUpTo(groupState.get(response.getResultsCount()));
+      FetchResult.Builder result = result(requested);
       FakePartition p = cluster.find(requested.getTopicId(), requested.getPartition());
       ErrorInfo rejection =
           cluster.claims.rejection(
@@ -101,7 +99,6 @@ final class FakeFetches {
           if (next > p.visibleEnd() || tooMuch || tooMany) {
             break;
           }
-          result.setDeliverUpTo(at + Math.min(allowedHere, fresh));
           allowedHere -= fresh;
           credit -= fresh;
           at = next;
@@ -121,39 +118,6 @@ final class FakeFetches {
     ByteBuffer body = ByteBuffer.allocate(bytes);
     payload.forEach(body::put);
     cluster.send(channel, ApiKind.FETCH, correlation, response.build(), body.flip());
-  }
-
-  /**
-   * Computes how many buffered records may be delivered. Like the broker, it assumes that the
-   * application holds all records sent for other partitions.
-   */
-  private static List<Long> deliverUpTo(FetchRequest request) {
-    long limit = request.getPrefetchRecords();
-    long all = request.getInFlightRecords();
-    List<Long> counts = new ArrayList<>();
-    for (FetchPartition each : request.getPartitionsList()) {
-      long others = all - each.getInFlightRecords();
-      counts.add(mayHold(each, limit == 0 ? Long.MAX_VALUE : limit - others));
-    }
-    if (counts.stream().allMatch(count -> count == 0)) {
-      long left = limit == 0 ? Long.MAX_VALUE : limit;
-      for (int i = 0; i < counts.size(); i++) {
-        counts.set(i, mayHold(request.getPartitions(i), left));
-        left -= counts.get(i);
-      }
-    }
-    for (int i = 0; i < counts.size(); i++) {
-      FetchPartition each = request.getPartitions(i);
-      long before = Math.max(0, each.getPosition() - each.getInFlightRecords());
-      counts.set(i, before + counts.get(i));
-    }
-    return counts;
-  }
-
-  private static long mayHold(FetchPartition requested, long allowed) {
-    long cap =
-        requested.getPrefetchRecords() == 0 ? Long.MAX_VALUE : requested.getPrefetchRecords();
-    return Math.max(0, Math.min(Math.min(allowed, cap), requested.getInFlightRecords()));
   }
 
   /** False when the result is an error. */

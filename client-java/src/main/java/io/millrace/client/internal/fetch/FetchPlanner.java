@@ -15,8 +15,7 @@ import java.util.Map;
  *
  * <p>A partition is fetched while its buffered and unacknowledged records are below its {@linkplain
  * FairCredit fair share}. Brokers send whole batches, so it can exceed the share by one batch. The
- * excess stays buffered until there is credit for it. {@link FairCredit} alone decides that; the
- * broker's {@code deliver_up_to} is ignored.
+ * excess stays buffered until there is credit for it.
  *
  * <p>Normally one request per broker covers all of its partitions. A partition that becomes
  * fetchable during a long poll must not wait for it, so it goes into another request with a tenth
