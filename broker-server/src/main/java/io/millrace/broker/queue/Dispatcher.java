@@ -2,6 +2,7 @@ package io.millrace.broker.queue;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.metadata.QueueRules;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.partition.BarrierHold;
@@ -282,8 +283,7 @@ final class Dispatcher {
     batcher
         .whenCommitted()
         .thenCompose(
-            done ->
-                service.deadLetters.write(queue.getSettings().getDeadLetterTopic(), source, batch))
+            done -> service.deadLetters.write(QueueRules.deadLetterTopic(queue), source, batch))
         .whenComplete(
             (done, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
   }
@@ -299,7 +299,7 @@ final class Dispatcher {
     }
     String problem =
         "cannot write to the dead-letter topic %s: %s"
-            .formatted(queue.getSettings().getDeadLetterTopic(), failure.getCause().getMessage());
+            .formatted(QueueRules.deadLetterTopic(queue), failure.getCause().getMessage());
     if (deadLetterProblem.isEmpty()) {
       LOG.warn("Keeping dead records in {}: {}", this, problem);
     }

@@ -65,13 +65,16 @@ final class PartitionQueues implements PartitionExtension {
     if (entry.hasOpenAt()) {
       states.putIfAbsent(id, new QueueState(id, entry.getOpenAt()));
     }
-    entry.getChangesList().forEach(change -> states.get(id).apply(change));
+    QueueState state = states.get(id);
+    if (state != null) { // A salvaged log can lack the entry that opened the queue.
+      entry.getChangesList().forEach(state::apply);
+    }
     if (entry.getDeletedAsOf() != 0) {
       states.remove(id);
       minMetadataIndex = Math.max(minMetadataIndex, entry.getDeletedAsOf());
     }
     boolean drained =
-        !states.containsKey(id) || states.get(id).firstUnfinished() == partition.highWatermark();
+        !states.containsKey(id) || state.firstUnfinished() == partition.highWatermark();
     if (drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0) {
       measure();
     }

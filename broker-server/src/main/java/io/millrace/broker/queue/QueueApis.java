@@ -99,7 +99,7 @@ public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog
 
   private CompletableFuture<Void> ensureDeadLetterTopic(
       MetadataState state, QueueInfo queue, long timeout) {
-    String name = queue.getSettings().getDeadLetterTopic();
+    String name = QueueRules.deadLetterTopic(queue);
     if (state.topic(name) != null) {
       return CompletableFuture.completedFuture(null);
     }

@@ -51,10 +51,13 @@ public final class QueueRules {
       throw new CommandRejectedException(
           "the limit of %d queues is reached; delete unused queues", MAX_QUEUES);
     }
-    QueueSettings settings = withDefaults(given, topic + "." + name + ".dlq");
+    QueueSettings settings = withDefaults(given);
     checkSettings(settings);
-    checkDeadLetterTopic(state, topic, settings.getDeadLetterTopic());
     return QueueInfo.newBuilder().setName(name).setTopic(topic).setSettings(settings).build();
+  }
+
+  public static String deadLetterTopic(QueueInfo queue) {
+    return queue.getTopic() + "." + queue.getName() + ".dlq";
   }
 
   /** Returns an existing queue. */
@@ -99,8 +102,8 @@ public final class QueueRules {
     }
   }
 
-  private static QueueSettings withDefaults(QueueSettings given, String deadLetterTopic) {
-    var settings = DEFAULTS.toBuilder().setDeadLetterTopic(deadLetterTopic).mergeFrom(given);
+  private static QueueSettings withDefaults(QueueSettings given) {
+    var settings = DEFAULTS.toBuilder().mergeFrom(given);
     long initial = settings.getInitialBackoffMillis();
     long max = settings.getMaxBackoffMillis();
     if (!given.hasMaxBackoffMillis()) {
@@ -152,16 +155,6 @@ public final class QueueRules {
       throw invalidFilter(
           "pattern '%s' has an empty word or a wildcard inside a word; write it like order.*.created",
           pattern);
-    }
-  }
-
-  private static void checkDeadLetterTopic(MetadataState state, String source, String name) {
-    TopicSettingsRules.checkName(name);
-    TopicEntry target = state.topic(name);
-    if (name.equals(source)
-        || (target != null && TopicSettingsRules.isCompacted(target.settings()))) {
-      throw invalid(
-          "dead-letter topic %s must be neither compacted nor the queue's own topic", name);
     }
   }
 
