@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import java.io.IOException;
@@ -253,7 +254,10 @@ class KafkaGroupsIT {
   }
 
   @Test
-  void unusableNamesAreRejected() {
+  void queueNamesAndInvalidNamesAreRejected() throws Exception {
+    client.admin().queues().create(QueueSpec.of(group, "orders")).get();
+    assertThatThrownBy(() -> member(Map.of())).isInstanceOf(InvalidGroupIdException.class);
+    closeConsumers();
     assertThatThrownBy(() -> member(Map.of("group.id", "a b")))
         .isInstanceOf(InvalidGroupIdException.class);
   }

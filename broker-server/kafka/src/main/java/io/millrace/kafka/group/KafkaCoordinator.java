@@ -15,7 +15,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -42,6 +41,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private static final int MAX_GROUPS = 10_000;
   private static final long MAX_BYTES = 32 << 20;
   private static final int MAX_ID_PREFIX_CHARS = 100;
+  private static final long NEVER = Long.MAX_VALUE;
   private static final long TICK_MILLIS = 100;
 
   /** As in Kafka, a group with neither members nor offsets is deleted after this time. */
@@ -83,8 +83,12 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
     @Override
     public CompletableFuture<Void> store(ClassicGroupImage image) {
-      expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+      postponeExpiry();
       return replicated.store(image);
+    }
+
+    private void postponeExpiry() {
+      expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
     }
 
     private boolean isIdle() {
@@ -133,7 +137,8 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
               if (term == 0) {
                 throw Errors.NOT_COORDINATOR.exception();
               }
-              if (!metadata.isFresh() || state().featureLevel() < MetadataState.MAX_FEATURE_LEVEL) {
+              if (!metadata.isFresh()
+                  || state().featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
                 throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
               }
               return action.get();
@@ -155,6 +160,9 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     String problem = GroupNames.validate(name);
     if (problem != null) {
       throw Errors.INVALID_GROUP_ID.exception(problem);
+    }
+    if (state().queues().containsKey(name)) {
+      throw Errors.INVALID_GROUP_ID.exception(name + " is a queue. Choose another group.id");
     }
   }
 
@@ -184,6 +192,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
       throw Errors.POLICY_VIOLATION.exception();
     }
     groups.put(name, group);
+    group.postponeExpiry();
     scheduleTick();
     return group;
   }
@@ -194,7 +203,9 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     if (groups.containsKey(name) && groups.get(name).replicated.isStale(entry)) {
       unload(name);
     }
-    return isStored(name) ? groups.computeIfAbsent(name, Group::new) : groups.get(name);
+    return term != 0 && isStored(name)
+        ? groups.computeIfAbsent(name, Group::new)
+        : groups.get(name);
   }
 
   private boolean isStored(String name) {
@@ -210,7 +221,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   private Optional<GroupDescribeResponse> describe(String name) {
     checkTerm();
-    return Optional.ofNullable(term == 0 ? null : find(name))
+    return Optional.ofNullable(find(name))
         .filter(group -> !group.membership.protocolType().isEmpty())
         .map(
             group ->
@@ -226,49 +237,45 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
             .toList());
   }
 
-  /** Deletes a group without members, and its offsets. */
+  /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
   CompletableFuture<Void> delete(String name) {
     Group group = acquire(name, Errors.NON_EMPTY_GROUP);
     if (!group.membership.members().isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
-    return whileDeleting(
-        group,
-        withOffsets -> {
-          if (withOffsets.isEmpty() && entry(name) == null) {
-            throw Errors.GROUP_ID_NOT_FOUND.exception();
-          }
-          return group.replicated.delete(withOffsets);
-        });
-  }
-
-  /** Blocks joins and commits, and passes the partitions that have an offset to the action. */
-  private CompletableFuture<Void> whileDeleting(
-      Group group, Function<Set<GroupPartition>, CompletableFuture<Void>> action) {
     group.deleting = true;
     return readAll(group)
-        .thenApply(Map::keySet)
-        .thenCompose(action)
+        .thenCompose(
+            offsets -> {
+              if (offsets.isEmpty() && entry(name) == null) {
+                throw Errors.GROUP_ID_NOT_FOUND.exception();
+              }
+              return group.replicated.delete(offsets.keySet());
+            })
         .whenComplete((done, failure) -> group.deleting = false);
   }
 
-  /** Deletes a group if it has no offsets. That reads all partitions, so groups take turns. */
+  /**
+   * Deletes an idle group if it has no offsets. That reads all partitions, so groups take turns.
+   */
   private void expire(Group group) {
     expiring = true;
-    group.expiryMillis = Long.MAX_VALUE;
-    whileDeleting(
-            group,
-            withOffsets ->
-                withOffsets.isEmpty()
-                    ? group.replicated.delete(withOffsets)
-                    : CompletableFuture.completedFuture(null))
+    group.expiryMillis = NEVER;
+    readAll(group)
+        .thenCompose(
+            offsets -> {
+              boolean untouched = find(group.name) == group && group.expiryMillis == NEVER;
+              return untouched && offsets.isEmpty()
+                  ? delete(group.name)
+                  : CompletableFuture.completedFuture(null);
+            })
         .whenComplete(
             (done, failure) -> {
               expiring = false;
               if (failure != null) {
                 FatalErrorHandler.reportIfError(failure);
-                LOG.debug("Postponing the expiry check of group {}", group.name, failure);
-                group.expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+                LOG.debug("Postponing the expiry of group {}", group.name, failure);
+                group.postponeExpiry();
               }
             });
   }

@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.OffsetFetchResult;
@@ -172,21 +173,22 @@ final class ReplicatedGroup {
     nextStore = null;
     appending = true;
     long minEpoch = Math.max(update.getMinEpoch(), epoch() + 1);
-    storage
-        .append(MetadataCommand.newBuilder().setUpdateGroup(update.setMinEpoch(minEpoch)).build())
-        .thenAccept(
-            index -> {
-              appending = false;
-              if (index == 0 || closed) {
-                close();
-                stored.completeExceptionally(Errors.NOT_COORDINATOR.exception());
-              } else {
-                update.setExpectedEpoch(Math.max(index, minEpoch));
-                needsNewEpoch = false;
-                stored.complete(null);
-                flush();
-              }
-            });
+    var command = MetadataCommand.newBuilder().setUpdateGroup(update.setMinEpoch(minEpoch)).build();
+    FatalErrorHandler.watch(
+        storage.append(command).thenAccept(index -> appended(index, minEpoch, stored)));
+  }
+
+  private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
+    appending = false;
+    if (index == 0 || closed) {
+      close();
+      stored.completeExceptionally(Errors.NOT_COORDINATOR.exception());
+    } else {
+      update.setExpectedEpoch(Math.max(index, minEpoch));
+      needsNewEpoch = false;
+      stored.complete(null);
+      flush();
+    }
   }
 
   private void sendWrites() {
@@ -199,9 +201,10 @@ final class ReplicatedGroup {
         });
     if (!batch.isEmpty()) {
       waiting.keySet().removeAll(batch.keySet());
-      storage
-          .write(batch, epoch())
-          .forEach((partition, result) -> result.thenAccept(ended -> written(partition, ended)));
+      for (var sent : storage.write(batch, epoch()).entrySet()) {
+        FatalErrorHandler.watch(
+            sent.getValue().thenAccept(result -> written(sent.getKey(), result)));
+      }
     }
   }
 
@@ -219,7 +222,7 @@ final class ReplicatedGroup {
       case NONE -> Errors.NONE;
       case OFFSET_OUT_OF_RANGE -> Errors.OFFSET_OUT_OF_RANGE;
       case REJECTED -> Errors.POLICY_VIOLATION; // The partition cannot hold more groups.
-      default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Every client retries this one.
+      default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
     };
   }
 

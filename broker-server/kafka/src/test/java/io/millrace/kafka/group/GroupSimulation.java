@@ -40,7 +40,7 @@ final class GroupSimulation implements ClassicGroup.Environment {
   private final List<ClassicGroupImage> log =
       new ArrayList<>(List.of(ClassicGroupImage.getDefaultInstance()));
   private final Map<Integer, ByteString> assignmentByGeneration = new HashMap<>();
-  private int newestGeneration;
+  private int newestGeneration = -1;
   private long nowMillis;
   private int ids;
 
@@ -173,7 +173,7 @@ final class GroupSimulation implements ClassicGroup.Environment {
       }
       assertThat(generation)
           .as("the generation of an accepted commit")
-          .isGreaterThanOrEqualTo(newestGeneration == 0 ? -1 : newestGeneration);
+          .isGreaterThanOrEqualTo(newestGeneration);
       return Errors.NONE;
     }
 
