@@ -33,4 +33,7 @@ public @interface EmbeddedMillrace {
 
   /** The number of brokers: 1, 3 or 5. */
   int brokers() default 3;
+
+  /** Whether to serve Kafka clients, at {@link EmbeddedCluster#kafkaBootstrapServers}. */
+  boolean kafka() default false;
 }

@@ -54,7 +54,8 @@ final class MillraceExtension implements BeforeAllCallback, AfterAllCallback, Pa
 
   private static EmbeddedCluster start(EmbeddedMillrace annotation) {
     try {
-      return EmbeddedCluster.builder().brokers(annotation.brokers()).start();
+      var builder = EmbeddedCluster.builder().brokers(annotation.brokers());
+      return (annotation.kafka() ? builder.kafka() : builder).start();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

@@ -3,7 +3,6 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -37,21 +36,21 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Apache Kafka's admin client against one broker, whose metadata is never stale. */
 @Timeout(120)
+@EmbeddedMillrace(brokers = 1, kafka = true)
 class KafkaAdminIT {
 
   private static EmbeddedCluster cluster;
   private static Admin admin;
 
   @BeforeAll
-  static void start() throws IOException {
-    cluster = EmbeddedCluster.builder().brokers(1).kafka().start();
+  static void connect(EmbeddedCluster started) {
+    cluster = started;
     admin = Admin.create(Map.of("bootstrap.servers", cluster.kafkaBootstrapServers()));
   }
 
   @AfterAll
-  static void stop() throws IOException {
+  static void disconnect() {
     admin.close();
-    cluster.close();
   }
 
   @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.tools.FreePorts;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.net.Socket;
@@ -16,6 +17,10 @@ import java.util.List;
 import java.util.UUID;
 import java.util.zip.CRC32C;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.message.AlterConfigsRequestData;
+import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResource;
+import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
+import org.apache.kafka.common.message.AlterConfigsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.EndTxnRequestData;
 import org.apache.kafka.common.message.EndTxnResponseData;
@@ -55,6 +60,7 @@ class KafkaWireIT {
 
   private static EmbeddedCluster cluster;
   private static MillraceClient client;
+  private static int forwardedPort;
 
   private final Deque<RequestHeader> unanswered = new ArrayDeque<>();
   private final String topic = UUID.randomUUID().toString();
@@ -63,10 +69,13 @@ class KafkaWireIT {
 
   @BeforeAll
   static void start() throws IOException {
+    forwardedPort = FreePorts.find(1);
     cluster =
         EmbeddedCluster.builder()
             .brokers(1)
             .kafka()
+            .setting("kafka.advertised", "broker.invalid:0")
+            .setting("kafka.forwarded.listen", "127.0.0.1:" + forwardedPort)
             .setting("kafka.auto.create.topics", false)
             .start();
     client = MillraceClient.connect(cluster.bootstrapServers());
@@ -205,6 +214,35 @@ class KafkaWireIT {
     assertThat(fetch(epoch).highWatermark()).isEqualTo(1);
     assertThat(fetch(epoch - 1).errorCode()).isEqualTo(Errors.FENCED_LEADER_EPOCH.code());
     assertThat(fetch(epoch + 1).errorCode()).isEqualTo(Errors.UNKNOWN_LEADER_EPOCH.code());
+  }
+
+  @Test
+  void legacyAlterConfigsResetsOmittedConfigs() throws IOException {
+    createTopic();
+    for (String name : List.of("retention.ms", "retention.bytes")) {
+      var resource = new AlterConfigsResource().setResourceType((byte) 2).setResourceName(topic);
+      resource.configs().add(new AlterableConfig().setName(name).setValue("20000000"));
+      var request = new AlterConfigsRequestData();
+      request.resources().add(resource);
+      send(request, 0);
+      assertThat(((AlterConfigsResponseData) receive()).responses().get(0).errorCode()).isZero();
+    }
+    var settings = cluster.broker(1).metadata().state().topic(topic).settings();
+    assertThat(settings.getRetentionMillis()).isZero();
+    assertThat(settings.getRetentionBytes()).isEqualTo(20_000_000);
+  }
+
+  @Test
+  void portForwardReplacesTheAdvertisedHost() throws IOException {
+    assertThat(advertisedHost()).isEqualTo("broker.invalid");
+    socket.close();
+    socket = new Socket("127.0.0.1", forwardedPort);
+    assertThat(advertisedHost()).isEqualTo("127.0.0.1");
+  }
+
+  private String advertisedHost() throws IOException {
+    send(new MetadataRequestData(), 1);
+    return ((MetadataResponseData) receive()).brokers().find(1).host();
   }
 
   private void createTopic() {

@@ -35,7 +35,7 @@ public final class KafkaListener implements Listener {
     new LogOffsetApis(broker, partitions).register(apis);
     groups = new KafkaGroups(broker, apis);
     var budget = new ByteBudget(broker.config().get(BrokerConfig.NETWORK_IN_BYTES));
-    var protocol = new KafkaProtocol(apis, budget);
+    var protocol = new KafkaProtocol(apis, budget, broker.meters());
     HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);

@@ -2,15 +2,20 @@ package io.millrace.kafka.protocol;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Meters;
 import io.millrace.broker.net.OrderedProtocol;
 import java.nio.ByteBuffer;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.message.RequestHeaderData;
@@ -39,6 +44,8 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   private final ApiTable apis;
   private final ByteBudget budget;
+  private final MeterRegistry meters;
+  private final Map<ApiKeys, Timer> timers = new ConcurrentHashMap<>();
   private final DeduplicatingErrorLog errors =
       new DeduplicatingErrorLog(LoggerFactory.getLogger(KafkaProtocol.class));
 
@@ -47,9 +54,10 @@ public final class KafkaProtocol implements OrderedProtocol {
    *
    * @param budget limits the memory of decoded requests until their responses are sent
    */
-  public KafkaProtocol(ApiTable apis, ByteBudget budget) {
+  public KafkaProtocol(ApiTable apis, ByteBudget budget, MeterRegistry meters) {
     this.apis = apis;
     this.budget = budget;
+    this.meters = meters;
     apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe()));
   }
 
@@ -70,24 +78,34 @@ public final class KafkaProtocol implements OrderedProtocol {
     } catch (RuntimeException e) {
       return close(connection, "Invalid Kafka request", e.toString());
     }
-    long heapBytes = in.heapBytes();
+    return serve(connection, header, request, in.heapBytes());
+  }
+
+  private Exchange serve(
+      Connection connection, RequestHeader header, AbstractRequest request, long heapBytes) {
     boolean withinBudget = budget.tryAcquire(heapBytes);
     if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
       return close(connection, "No memory for a Kafka request", "raise network.in.bytes");
     }
     Runnable release = () -> budget.release(withinBudget ? heapBytes : 0);
+    Timer.Sample started = Timer.start();
     CompletableFuture<Response> response =
         call(connection, header, request)
             .exceptionally(failure -> errorResponse(request, failure.getCause()))
             .thenApply(body -> encode(header, request, body, release))
             .whenComplete(
                 (encoded, failure) -> {
+                  started.stop(timerOf(header.apiKey()));
                   if (failure != null) {
                     release.run();
                     logClose(connection, header.apiKey(), failure.getCause());
                   }
                 });
     return new Exchange(response, withinBudget && PIPELINED.contains(header.apiKey()));
+  }
+
+  private Timer timerOf(ApiKeys api) {
+    return timers.computeIfAbsent(api, key -> Meters.requestTimer(meters, "kafka", key.name()));
   }
 
   /** A newer client expects this error in version 0, and then retries (KIP-511). */

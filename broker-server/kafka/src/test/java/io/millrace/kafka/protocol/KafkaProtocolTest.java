@@ -3,6 +3,7 @@ package io.millrace.kafka.protocol;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.ThreadMXBean;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
@@ -39,7 +40,7 @@ class KafkaProtocolTest {
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
   private final ByteBudget budget = new ByteBudget(1 << 20);
-  private final KafkaProtocol protocol = new KafkaProtocol(apis, budget);
+  private final KafkaProtocol protocol = new KafkaProtocol(apis, budget, new SimpleMeterRegistry());
 
   /** Zeros decode as empty elements, so a large count in front of them is valid. */
   @Property(tries = 2000)
