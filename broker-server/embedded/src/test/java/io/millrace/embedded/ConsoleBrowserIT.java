@@ -1,5 +1,7 @@
 package io.millrace.embedded;
 
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.admin.QueueSpec;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -73,7 +75,7 @@ class ConsoleBrowserIT {
       cluster.ids().stream().filter(id -> id != server).forEach(cluster::kill);
       browser.awaitText("[role=status]", "No metadata leader");
       browser.click("Overview");
-      browser.awaitText(".column.leaderless", "×.*×");
+      browser.awaitText(".cell.leaderless", "follower|candidate");
 
       cluster.kill(server);
       browser.awaitText("[role=alert]", "does not respond. Showing the state at");
@@ -82,7 +84,7 @@ class ConsoleBrowserIT {
   }
 
   @Test
-  void showsHostileRecordsAsTextOnEveryPage() throws Exception {
+  void showsHostileRecordsAsText() throws Exception {
     try (var cluster = EmbeddedCluster.builder().brokers(1).http().start();
         var client = MillraceClient.connect(cluster.bootstrapServers())) {
       client.admin().createTopic(TopicSpec.of("orders", 1, 1)).join();
@@ -111,6 +113,16 @@ class ConsoleBrowserIT {
       assertShowsMarkupIn("td");
       browser.click("orders-0");
       browser.awaitText(".lane", "billing group.*1 unprocessed");
+
+client.admin().queues().create(QueueSpec.of("mailer", "orders")).join();
+browser.awaitText(".lane", "mailer queue.*2 unprocessed");
+browser.click("mailer");
+browser.awaitText("td", "no consumer holds a lease");
+client.subscribeQueue(QueueConsumerConfig.builder("mailer").build(), job -> job.reject("bad " + MARKUP));
+browser.awaitText("td", "up to date");
+browser.click("Dead letters");
+browser.awaitText(".heading", "2 open");
+assertShowsMarkupIn("td > p");
     }
   }
 

@@ -6,6 +6,7 @@ import { Card } from './widgets.js';
 const COLORS = ['#3b7de4', '#14a38b', '#a361e0', '#e08a1e', '#e0568c', '#7d8899'];
 const HEIGHT = 140;
 const MIN_WINDOW_MILLIS = 60_000;
+const WHOLE_STEPS = [...Array(16).keys()].flatMap(power => [1, 2, 5].map(n => n * 10 ** power));
 const AXIS = {
   stroke: '#7d8899',
   font: '11px Inter, system-ui, sans-serif',
@@ -32,6 +33,7 @@ function options(names, absolute) {
   });
   return {
     ms: 1,
+    padding: [8, 26, 0, 0],
     width: 0,
     height: HEIGHT,
     cursor: { y: false, drag: { x: false } },
@@ -42,9 +44,13 @@ function options(names, absolute) {
     },
     axes: [
       { ...AXIS, size: 24, space: 90, values: (plot, ticks) => ticks.map(time) },
-      absolute
-        ? { ...AXIS, size: 84, space: 24, values: (plot, ticks) => ticks.map(count) }
-        : { ...AXIS, size: 42, space: 24, values: (plot, ticks) => ticks.map(compact) },
+      {
+        ...AXIS,
+        size: absolute ? 84 : 42,
+        space: 24,
+        incrs: WHOLE_STEPS,
+        values: (plot, ticks) => ticks.map(absolute ? count : compact),
+      },
     ],
   };
 }

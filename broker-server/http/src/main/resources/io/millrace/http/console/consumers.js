@@ -18,8 +18,8 @@ function groupState(state) {
   return html`<${Badge} level=${level}>${state.toLowerCase()}<//>`;
 }
 
-const LagChart = ({ backlog, names }) =>
-  html`<${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} names=${names} />`;
+const LagChart = ({ backlog, names }) => html`
+  <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} names=${names} />`;
 
 export function Groups({ cluster, groups }) {
   const columns = [
@@ -35,7 +35,7 @@ export function Groups({ cluster, groups }) {
     <${Card} title="Consumer groups">
       <${Feed} feed=${groups}>${listing => html`
         ${!isLagComplete(cluster, listing) && html`
-          <p class="notice warn">Incomplete: partitions without a reachable leader are missing.</p>`}
+          <p class="notice warn">Incomplete: some partitions have no reachable leader.</p>`}
         <${Table} columns=${columns} rows=${listing.groups} empty="No consumer groups found." />`}
       <//>
     <//>`;
@@ -110,7 +110,7 @@ export function GroupPage({ params: { name }, backlog }) {
           rows=${group.partitions.toSorted((a, b) => isStuck(b) - isStuck(a))} />
       <//>
       <${Card} title="Members">
-        <${Table} columns=${memberColumns} rows=${group.members} empty="The group has no members." />
+        <${Table} columns=${memberColumns} rows=${group.members} empty="No members." />
       <//>`}
     <//>`;
 }
@@ -147,7 +147,7 @@ function Queue({ queue: { name, spec, counts, partitions, dead, errors }, backlo
   return html`
     <div class="heading"><h1>Queue ${name}</h1><${Facts} facts=${settings} /></div>
     ${errors.length > 0 && html`
-      <p class="notice warn">${plural(errors.length, 'partition')} did not respond. ${errors[0]}</p>`}
+      <p class="notice warn">${plural(errors.length, 'partition')} missing. ${errors[0]}</p>`}
     <div class="columns">
       <${Card} title="Totals" aside="since the queue was created"><${Facts} facts=${totals} /><//>
       <${LagChart} backlog=${backlog} names=${[name]} />

@@ -23,7 +23,8 @@ export const constant = name => name.toLowerCase().split('_').slice(1).join(' ')
 export const time = orDash(millis => {
   const date = new Date(millis);
   const today = date.toDateString() === new Date().toDateString();
-  return date.toLocaleString('en-GB', { dateStyle: today ? undefined : 'medium', timeStyle: 'medium' });
+  const dateStyle = today ? undefined : 'medium';
+  return date.toLocaleString('en-GB', { dateStyle, timeStyle: 'medium' });
 });
 
 /** Adds up a value of each item. The result is NaN, shown as a dash, if any is undefined. */

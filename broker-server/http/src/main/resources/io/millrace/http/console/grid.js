@@ -8,21 +8,31 @@ import { Card, Empty, Legend, link, nameLink } from './widgets.js';
 const MAX_LABELED = 16;
 const PARTITIONS_PER_BAND = 100;
 
-const STATES = { leader: 'leader', follower: 'in sync', behind: 'out of sync', offline: 'offline' };
+const STATES = {
+  leader: 'leader',
+  follower: 'in sync',
+  behind: 'out of sync',
+  leaderless: 'no leader',
+  offline: 'offline',
+};
 
 /** Returns a key of `STATES`, which is also a CSS class. */
 export function stateOf(partition, replica) {
   if (!replica.log) return 'offline';
   if (replica.broker === partition.leader) return 'leader';
-  return replica.healthy && partition.leader ? 'follower' : 'behind';
+  if (!partition.leader) return 'leaderless';
+  return replica.healthy ? 'follower' : 'behind';
 }
 
 function Cell({ partition, broker, dense }) {
   const replica = partition.replicas.find(each => each.broker === broker.id);
   if (!replica) return html`<span class="cell" />`;
   const state = stateOf(partition, replica);
-  const lag = partition.leader ? `lag ${compact(replica.lag)}` : constant(replica.log?.role ?? '');
-  const text = { leader: 'leader', offline: '×' }[state] ?? lag;
+  const text = {
+    leader: 'leader',
+    leaderless: replica.log && constant(replica.log.role),
+    offline: '×',
+  }[state] ?? `lag ${compact(replica.lag)}`;
   return html`<span class="cell ${state}">${!dense && text}</span>`;
 }
 
@@ -35,7 +45,7 @@ function Column({ topic, partition, brokers, dense }) {
     ...partition.problems,
   ];
   return html`
-    <a class="column ${partition.leader ? '' : 'leaderless'}" title=${tooltip.join('\n')}
+    <a class="column" title=${tooltip.join('\n')}
       href=${link('partition', { topic: topic.name, partition: number })}>
       <small>${(!dense || number % 10 === 0) && number}</small>
       ${brokers.map(broker => html`<${Cell} ...${{ partition, broker, dense }} />`)}
@@ -51,7 +61,8 @@ function TopicGrid({ topic, brokers }) {
   return html`
     <div class=${dense ? 'dense' : ''}>
       <h3>
-        ${nameLink('topic', topic.name)} <small>${plural(topic.partitions.length, 'partition')}</small>
+        ${nameLink('topic', topic.name)}
+        <small> ${plural(topic.partitions.length, 'partition')}</small>
       </h3>
       ${bands.map(band => html`
         <div class="band">
@@ -64,7 +75,7 @@ function TopicGrid({ topic, brokers }) {
 }
 
 export function ReplicaGrid({ topics, brokers }) {
-  const legend = html`<${Legend} items=${{ ...STATES, leaderless: 'no leader' }} />`;
+  const legend = html`<${Legend} items=${STATES} />`;
   return html`
     <${Card} title="Replicas" aside=${legend}>
       <div class="grids">

@@ -41,7 +41,7 @@ export const OverviewPage = ({ cluster, groups, queues, throughput, backlog }) =
     <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} />
   </div>
   <${ReplicaGrid} topics=${cluster.topics} brokers=${cluster.brokers} />
-  ${groups.data?.groups.length > 0 && html`<${Groups} cluster=${cluster} groups=${groups} />`}
+  <${Groups} cluster=${cluster} groups=${groups} />
   ${queues.data?.length > 0 && html`<${Queues} queues=${queues} />`}
   <${Events} limit=${6} />`;
 

@@ -34,7 +34,8 @@ function Lane({ axis: { percent, highWatermark }, label, ranges, children }) {
       <div class="wrap">${label}</div>
       <div class="track">
         ${ranges.map(([from, to, style]) => html`
-          <i class=${style} style=${{ left: `${percent(from)}%`, right: `${100 - percent(to)}%` }} />`)}
+          <i class=${style}
+            style=${{ left: `${percent(from)}%`, right: `${100 - percent(to)}%` }} />`)}
         ${highWatermark >= 0 && html`<b style=${{ left: `${percent(highWatermark)}%` }} />`}
       </div>
       <div>${children}</div>
@@ -63,14 +64,17 @@ function ReplicaLane({ axis, partition, replica, lastSeen }) {
 }
 
 function ConsumerLanes({ axis, topic, partition, queues }) {
+  // Positions are polled separately, so they can be newer than the high watermark.
+  const range = ({ first, end }) => [first, Math.min(end, axis.highWatermark), 'processed'];
   const lane = (kind, { name, offset, processed = [], lag }) => html`
     <${Lane} axis=${axis} label=${html`${nameLink(kind, name)} <${Badge}>${kind}<//>`}
-      ranges=${[{ first: 0, end: offset }, ...processed].map(r => [r.first, r.end, 'processed'])}>
+      ranges=${[{ first: 0, end: offset }, ...processed].map(range)}>
       at ${count(offset)}<small>${count(lag)} unprocessed</small>
     <//>`;
   const queueLanes = all => all.filter(queue => queue.spec.topic === topic).map(queue => {
     const state = queue.partitions.find(each => each.partition === partition);
-    return state && lane('queue', { name: queue.name, offset: state.offset, lag: state.unfinished });
+    if (!state) return null;
+    return lane('queue', { name: queue.name, offset: state.offset, lag: state.unfinished });
   });
   return html`
     <${Feed} feed=${useApi('positions', { topic, partition })}>
@@ -95,12 +99,14 @@ function Logs({ topic, partition, queues }) {
           <small>${topic ? 'offset' : 'Raft index'}</small>
           <div style=${{ width: `${axis.percent(axis.highWatermark ?? 0)}%` }}>
             <small>${count(axis.first)}</small>
-            ${partition.leader && html`<strong>high watermark ${count(axis.highWatermark)}</strong>`}
+            ${partition.leader && html`
+              <strong>high watermark ${count(axis.highWatermark)}</strong>`}
           </div>
         </div>
         ${partition.replicas.map(replica => html`
-          <${ReplicaLane} ...${{ axis, partition, replica }} lastSeen=${seen.get(replica.broker)} />`)}
-        ${topic && html`
+          <${ReplicaLane} ...${{ axis, partition, replica }}
+            lastSeen=${seen.get(replica.broker)} />`)}
+        ${topic && partition.leader && html`
           <${ConsumerLanes} ...${{ axis, queues }} topic=${topic.name}
             partition=${partition.partition} />`}
       </div>
@@ -118,7 +124,8 @@ function RaftGroup({ topic, partition, queues, offset }) {
     'Term': count(term || undefined),
     'In sync': `${inSync.length} of ${replicas.length}`,
   };
-  const isRelevant = event => event.kind === 'BROKER' || event.message.split(/[ ,:]/).includes(name);
+  const isRelevant = event =>
+    event.kind === 'BROKER' || event.message.split(/[ ,:]/).includes(name);
   return html`
     <div class="heading">
       <h1>
@@ -133,7 +140,8 @@ function RaftGroup({ topic, partition, queues, offset }) {
       <${Chart} title="Log end" unit=${topic ? 'offset' : 'Raft index'} series=${ends} absolute />
       <${Events} limit=${4} filter=${isRelevant} />
     </div>
-    ${topic && html`<${Records} topic=${topic} partition=${partition.partition} offset=${offset} />`}`;
+    ${topic && html`
+      <${Records} topic=${topic} partition=${partition.partition} offset=${offset} />`}`;
 }
 
 /** Shows the metadata group if the URL names no topic. */

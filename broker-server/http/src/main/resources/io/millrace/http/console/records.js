@@ -17,7 +17,8 @@ const details = ({ key, value, headers, headerCount }) => html`
   <details>
     <summary>${preview(value)}</summary>
     <p><small>key </small>${preview(key)}</p>
-    ${headers.map(each => html`<p><small>${preview(each.name)}: </small>${preview(each.value)}</p>`)}
+    ${headers.map(each => html`
+      <p><small>${preview(each.name)}: </small>${preview(each.value)}</p>`)}
     ${headerCount > headers.length && html`<p>and ${headerCount - headers.length} more headers</p>`}
   </details>`;
 

@@ -65,7 +65,9 @@ export function TopicPage({ params: { name }, cluster, throughput }) {
   return html`
     <h1>${name} ${health(topic)}</h1>
     <div class="columns">
-      <${Card} title="Settings"><${Facts} facts=${facts} /><p class="muted">${topic.durability}</p><//>
+      <${Card} title="Settings">
+        <${Facts} facts=${facts} /><p class="muted">${topic.durability}</p>
+      <//>
       <${Chart} title="Throughput" unit="committed records per second" series=${throughput}
         names=${[name]} />
     </div>

@@ -12,7 +12,9 @@ export const partitionLink = (topic, partition) =>
   html`<a href=${link('partition', { topic, partition })}>${topic}-${partition}</a>`;
 
 export const recordLink = (topic, partition, offset) => html`
-  <a href=${link('partition', { topic, partition, offset })}>${topic}-${partition} at ${offset}</a>`;
+  <a href=${link('partition', { topic, partition, offset })}>
+    ${topic}-${partition} at ${offset}
+  </a>`;
 
 export const Badge = ({ level = '', children }) =>
   html`<span class="badge ${level}">${children}</span>`;
@@ -20,7 +22,7 @@ export const Badge = ({ level = '', children }) =>
 export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
 
 export const Warnings = ({ messages }) =>
-  messages.map(message => html`<p class="notice warn">${message}</p>`);
+  messages.length > 0 && html`<p class="notice warn">${messages.join(' · ')}</p>`;
 
 export const Card = ({ title, aside, children }) => html`
   <section class="card">
@@ -65,7 +67,9 @@ export function Table({ columns, rows, empty, limit = 25 }) {
       </thead>
       <tbody>
         ${shown.map(row => html`
-          <tr>${columns.map(({ cell, style }) => html`<td class=${style}>${cell(row)}</td>`)}</tr>`)}
+          <tr>
+            ${columns.map(({ cell, style }) => html`<td class=${style}>${cell(row)}</td>`)}
+          </tr>`)}
       </tbody>
     </table>
     ${shown.length < rows.length && html`

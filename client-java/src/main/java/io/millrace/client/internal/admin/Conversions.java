@@ -136,7 +136,7 @@ public final class Conversions {
         info.getBroker(), info.getIdx(), info.getIncarnation(), info.getStarted());
   }
 
-  static ClusterDescription cluster(MetadataResponse response) {
+  public static ClusterDescription cluster(MetadataResponse response) {
     return new ClusterDescription(
         response.getClusterId(),
         response.getMetadataLeader(),
