@@ -80,6 +80,7 @@ final class PartitionLayer {
         new QueueService(
             executors,
             DataLayout.queueIndex(context.directory.path()),
+            context.config.get(BrokerConfig.QUEUE_INDEX_MEMORY_BYTES),
             metadata,
             cluster.leaders,
             local,

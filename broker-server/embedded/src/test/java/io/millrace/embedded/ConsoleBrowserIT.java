@@ -1,14 +1,14 @@
 package io.millrace.embedded;
 
-import io.millrace.client.queue.QueueConsumerConfig;
-import io.millrace.client.admin.QueueSpec;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import java.nio.file.Path;
@@ -114,15 +114,16 @@ class ConsoleBrowserIT {
       browser.click("orders-0");
       browser.awaitText(".lane", "billing group.*1 unprocessed");
 
-client.admin().queues().create(QueueSpec.of("mailer", "orders")).join();
-browser.awaitText(".lane", "mailer queue.*2 unprocessed");
-browser.click("mailer");
-browser.awaitText("td", "no consumer holds a lease");
-client.subscribeQueue(QueueConsumerConfig.builder("mailer").build(), job -> job.reject("bad " + MARKUP));
-browser.awaitText("td", "up to date");
-browser.click("Dead letters");
-browser.awaitText(".heading", "2 open");
-assertShowsMarkupIn("td > p");
+      client.admin().queues().create(QueueSpec.of("mailer", "orders")).join();
+      browser.awaitText(".lane", "mailer queue.*2 unprocessed");
+      browser.click("mailer");
+      browser.awaitText("td", "no consumer holds a lease");
+      client.subscribeQueue(
+          QueueConsumerConfig.builder("mailer").build(), job -> job.reject("bad " + MARKUP));
+      browser.awaitText("td", "up to date");
+      browser.click("Dead letters");
+      browser.awaitText(".heading", "2 open");
+      assertShowsMarkupIn("td > p");
     }
   }
 

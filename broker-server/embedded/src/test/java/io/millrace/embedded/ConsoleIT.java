@@ -1,31 +1,32 @@
 package io.millrace.embedded;
 
-import org.junit.jupiter.api.BeforeAll;
-import java.time.Duration;
-import io.millrace.client.producer.ProducerRecord;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.net.Socket;
-import org.junit.jupiter.api.Test;
-import java.io.IOException;
-import org.junit.jupiter.api.Timeout;
-import io.millrace.client.internal.inspect.DeadLetterTopics;
-import com.fasterxml.jackson.databind.JsonNode;
-import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.MillraceClient;
-import org.junit.jupiter.api.AfterAll;
-import java.util.regex.Pattern;
-import java.util.stream.IntStream;
-import io.millrace.common.TopicPartition;
-import java.util.List;
-import org.junit.jupiter.params.provider.CsvSource;
-import java.util.ArrayList;
-import io.millrace.client.admin.ProcessedRange;
-import org.junit.jupiter.params.ParameterizedTest;
-import io.millrace.client.serialization.Serdes;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.inspect.DeadLetterTopics;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.common.TopicPartition;
+import java.io.IOException;
+import java.net.Socket;
 import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The console's endpoints, without a browser. See also {@link ConsoleBrowserIT}. */
 @Timeout(300)
@@ -54,24 +55,34 @@ class ConsoleIT {
   private static TopicPartition createTopic(String name, int records) {
     client.admin().createTopic(TopicSpec.of(name, 1, 1)).join();
     try (var producer = client.producer(Serdes.string(), Serdes.string())) {
-      IntStream.range(0, records).forEach(i -> producer.send(ProducerRecord.of(name, "k" + i, "v")));
+      IntStream.range(0, records)
+          .forEach(i -> producer.send(ProducerRecord.of(name, "k" + i, "v")));
     }
     return new TopicPartition(name, 0);
   }
 
   /** Uses a socket, because HTTP clients refuse to send some of the requests. */
-  private static Reply send(EmbeddedCluster target, String request, String host) throws IOException {
+  private static Reply send(EmbeddedCluster target, String request, String host)
+      throws IOException {
     URI uri = URI.create(target.httpUrl(1));
     try (var socket = new Socket(uri.getHost(), uri.getPort())) {
-      socket.getOutputStream().write((request + " HTTP/1.1\r\nHost: " + host + "\r\nConnection: close\r\n\r\n").getBytes(UTF_8));
-      String[] parts = new String(socket.getInputStream().readAllBytes(), UTF_8).split("\r\n\r\n", 2);
+      socket
+          .getOutputStream()
+          .write(
+              (request + " HTTP/1.1\r\nHost: " + host + "\r\nConnection: close\r\n\r\n")
+                  .getBytes(UTF_8));
+      String[] parts =
+          new String(socket.getInputStream().readAllBytes(), UTF_8).split("\r\n\r\n", 2);
       return new Reply(Integer.parseInt(parts[0].split(" ")[1]), parts[0], parts[1]);
     }
   }
 
   /** Retries after the console's short timeout, as the page does. */
   private static Reply get(EmbeddedCluster target, String path) {
-    return await().pollDelay(Duration.ZERO).atMost(TIMEOUT).until(() -> send(target, "GET " + path, "localhost"), reply -> reply.status() != 503);
+    return await()
+        .pollDelay(Duration.ZERO)
+        .atMost(TIMEOUT)
+        .until(() -> send(target, "GET " + path, "localhost"), reply -> reply.status() != 503);
   }
 
   private static JsonNode api(EmbeddedCluster target, String endpoint) throws IOException {
@@ -88,7 +99,12 @@ class ConsoleIT {
     for (int i = 0; i < paths.size(); i++) {
       Reply reply = get(cluster, paths.get(i));
       assertThat(reply.headers()).as(paths.get(i)).contains("200 OK", "default-src 'self'");
-      reference.matcher(reply.body()).results().map(match -> "/console/" + match.group(1)).filter(path -> !paths.contains(path)).forEach(paths::add);
+      reference
+          .matcher(reply.body())
+          .results()
+          .map(match -> "/console/" + match.group(1))
+          .filter(path -> !paths.contains(path))
+          .forEach(paths::add);
     }
     assertThat(paths).contains("/console/preact.js", "/console/uplot.js", "/console/uplot.css");
   }
@@ -124,7 +140,8 @@ class ConsoleIT {
 
   @ParameterizedTest
   @CsvSource({"'', 15, 10, 5, ''", "0, 0, 10, '', 10", "20, 20, 5, 10, ''", "99, 15, 10, 5, ''"})
-  void pagesThroughRecords(String offset, int first, int count, String older, String newer) throws IOException {
+  void pagesThroughRecords(String offset, int first, int count, String older, String newer)
+      throws IOException {
     JsonNode page = api(cluster, "records?topic=orders&partition=0&offset=" + offset);
     assertThat(page.get("records")).hasSize(count);
     assertThat(page.at("/records/0/key/text").asText()).isEqualTo("k" + first);
@@ -143,7 +160,8 @@ class ConsoleIT {
       producer.send(ProducerRecord.of("odd", new byte[] {'a', (byte) 0xe2}));
     }
     JsonNode page = api(cluster, "records?topic=odd&partition=0");
-    assertThat(page.findValues("value")).map(value -> value.get("text").asText())
+    assertThat(page.findValues("value"))
+        .map(value -> value.get("text").asText())
         .containsExactly("<script>\n", "1b 5b 32 4a", "61 e2 80 ae", "€".repeat(4096 / 3), "61 e2");
     assertThat(page.at("/records/3/value/truncated").asBoolean()).isTrue();
   }
@@ -152,11 +170,17 @@ class ConsoleIT {
   void explainsLagAndCountsOpenDeadLetters() throws IOException {
     var processed = List.of(new ProcessedRange(3, 4));
     client.admin().markProcessed("billing", new TopicPartition("orders", 0), 1, processed).join();
-    client.admin().markProcessed(DeadLetterTopics.PROGRESS_GROUP, createTopic("orders.billing.dlq", 5), 1, processed).join();
+    client
+        .admin()
+        .markProcessed(
+            DeadLetterTopics.PROGRESS_GROUP, createTopic("orders.billing.dlq", 5), 1, processed)
+        .join();
 
     assertThat(api(cluster, "groups").findValuesAsText("name")).containsExactly("billing");
-    assertThat(api(cluster, "group?name=billing").at("/partitions/0/reasons").toString()).contains("the group has no members", "offset 1 ");
-    assertThat(api(cluster, "positions?topic=orders&partition=0").at("/0/lag").asInt()).isEqualTo(23);
+    assertThat(api(cluster, "group?name=billing").at("/partitions/0/reasons").toString())
+        .contains("the group has no members", "offset 1 ");
+    assertThat(api(cluster, "positions?topic=orders&partition=0").at("/0/lag").asInt())
+        .isEqualTo(23);
     assertThat(api(cluster, "dead-letters").findValuesAsText("open")).containsExactly("3");
   }
 
@@ -165,9 +189,14 @@ class ConsoleIT {
     try (var three = EmbeddedCluster.builder().brokers(3).http().start()) {
       three.kill(2);
       three.kill(3);
-      await().atMost(TIMEOUT).untilAsserted(() ->
-          assertThat(api(three, "cluster").at("/metadata/problems")).map(JsonNode::asText)
-              .containsExactly("no leader", "broker 2 does not respond", "broker 3 does not respond"));
+      await()
+          .atMost(TIMEOUT)
+          .untilAsserted(
+              () ->
+                  assertThat(api(three, "cluster").at("/metadata/problems"))
+                      .map(JsonNode::asText)
+                      .containsExactly(
+                          "no leader", "broker 2 does not respond", "broker 3 does not respond"));
     }
   }
 }

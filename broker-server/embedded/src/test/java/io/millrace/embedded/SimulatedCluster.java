@@ -36,8 +36,10 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
     int basePort = FreePorts.find(brokers);
     addresses = IntStream.range(0, brokers).mapToObj(i -> "127.0.0.1:" + (basePort + i)).toList();
     var members = IntStream.range(0, brokers).mapToObj(i -> (i + 1) + "@" + addresses.get(i));
+    var builder = EmbeddedCluster.builder();
+    SETTINGS.forEach(builder::setting);
     cluster =
-        EmbeddedCluster.builder()
+        builder
             .brokers(brokers)
             .disks(this::disk)
             .perBrokerSetting("listen", id -> addresses.get(id - 1))

@@ -100,7 +100,12 @@ public final class BrokerConfig {
           config -> config.get(KAFKA_LISTEN),
           "The host:port that Kafka clients connect to. Default: kafka.listen.");
 
-public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN = define("kafka.forwarded.listen", HostPort::parse, config -> null, "Like forwarded.listen, for Kafka clients. Default: disabled.");
+  public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN =
+      define(
+          "kafka.forwarded.listen",
+          HostPort::parse,
+          config -> null,
+          "Like forwarded.listen, for Kafka clients. Default: disabled.");
 
   public static final ConfigKey<Boolean> KAFKA_AUTO_CREATE_TOPICS =
       define(
@@ -205,6 +210,14 @@ public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN = define("kafka.f
           config -> Math.max(config.maxHeapBytes / 4, 64 * MIB),
           "Limit on record batches in unsent fetch responses. Fetches are throttled above"
               + " it. Minimum: max.frame.bytes. Default: 1/4 of the heap, at least 64 MiB.");
+
+  public static final ConfigKey<Long> QUEUE_INDEX_MEMORY_BYTES =
+      define(
+          "queue.index.memory.bytes",
+          size(192 << 10),
+          config -> 48L * MIB,
+          "Approximate native memory for the index of all queues. The rest of the"
+              + " index is on disk. Minimum: 192 KiB. Default: 48 MiB.");
 
   public static final ConfigKey<Long> APPEND_INFLIGHT_BYTES =
       define(
@@ -438,7 +451,8 @@ public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN = define("kafka.f
     if (advertised.isWildcard() || (fixedPort && advertised.port() == 0)) {
       throw invalid(ADVERTISED, "must be a host and port that clients and brokers can connect to");
     }
-    if (get(KAFKA_LISTEN) == null && (get(KAFKA_ADVERTISED) != null || get(KAFKA_FORWARDED_LISTEN) != null)) {
+    if (get(KAFKA_LISTEN) == null
+        && (get(KAFKA_ADVERTISED) != null || get(KAFKA_FORWARDED_LISTEN) != null)) {
       throw missing(KAFKA_LISTEN);
     }
     if (get(KAFKA_ADVERTISED) != null && get(KAFKA_ADVERTISED).isWildcard()) {

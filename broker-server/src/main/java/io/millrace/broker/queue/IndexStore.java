@@ -27,8 +27,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sorted scratch tables for all queue indexes of a broker, in one RocksDB database with about 48
- * MiB of native memory. Keys and values are tuples of longs.
+ * Sorted scratch tables for all queue indexes of a broker, in one RocksDB database with bounded
+ * native memory. Keys and values are tuples of longs.
  *
  * <p>Nothing here is durable. The database has no write-ahead log, and is created empty on the
  * first write. After any error it is discarded, and every table that had data throws {@link
@@ -38,12 +38,11 @@ final class IndexStore implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(IndexStore.class);
 
-  private static final long CACHE_BYTES = 16 << 20;
-  private static final long MEMTABLE_BYTES = 16 << 20;
   private static final int BLOOM_BITS_PER_KEY = 10;
   private static final int MAX_OPEN_FILES = 128;
 
   private final Path directory;
+  private final long bufferBytes;
   private final Deque<AbstractNativeReference> resources = new ArrayDeque<>();
   private RocksDB database;
   private WriteOptions unlogged;
@@ -55,8 +54,9 @@ final class IndexStore implements AutoCloseable {
   }
 
   /** Creates a store in a directory whose parent exists. */
-  IndexStore(Path directory) {
+  IndexStore(Path directory, long memoryBytes) {
     this.directory = directory;
+    this.bufferBytes = memoryBytes / 3; // The block cache and two memtables.
   }
 
   synchronized Table newTable() {
@@ -164,7 +164,7 @@ final class IndexStore implements AutoCloseable {
     // Partitioned indexes and filters are cached in small pieces, so that they fit at any size.
     BlockBasedTableConfig tables =
         new BlockBasedTableConfig()
-            .setBlockCache(own(new LRUCache(CACHE_BYTES)))
+            .setBlockCache(own(new LRUCache(bufferBytes)))
             .setFilterPolicy(own(new BloomFilter(BLOOM_BITS_PER_KEY)))
             .setIndexType(IndexType.kTwoLevelIndexSearch)
             .setPartitionFilters(true)
@@ -174,7 +174,7 @@ final class IndexStore implements AutoCloseable {
             .setCreateIfMissing(true)
             .setErrorIfExists(true)
             .setTableFormatConfig(tables)
-            .setWriteBufferSize(MEMTABLE_BYTES)
+            .setWriteBufferSize(bufferBytes)
             .setMaxOpenFiles(MAX_OPEN_FILES)
             .setAvoidFlushDuringShutdown(true)
             .setInfoLogLevel(InfoLogLevel.ERROR_LEVEL);

@@ -50,6 +50,7 @@ public final class QueueService implements AutoCloseable {
   public QueueService(
       BrokerExecutors executors,
       Path indexDirectory,
+      long indexMemoryBytes,
       MetadataService metadata,
       LeaderDirectory leaders,
       PartitionLookup partitions,
@@ -57,7 +58,7 @@ public final class QueueService implements AutoCloseable {
     this.metadata = metadata;
     this.partitions = partitions;
     clock = network.clock();
-    store = new IndexStore(indexDirectory);
+    store = new IndexStore(indexDirectory, indexMemoryBytes);
     deadLetters =
         new DeadLetterWriter(
             executors.brokerId(), metadata, leaders, partitions, new PeerClient(network));

@@ -52,7 +52,7 @@ class QueueEngineTest {
   @BeforeProperty
   void openStore() throws IOException {
     directory = Files.createTempDirectory("queue");
-    store = new IndexStore(directory.resolve("index"));
+    store = new IndexStore(directory.resolve("index"), 48 << 20);
   }
 
   @AfterProperty

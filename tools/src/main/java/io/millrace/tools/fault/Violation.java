@@ -19,6 +19,9 @@ public enum Violation {
   REWOUND("a committed offset went back"),
   UNFENCED("a fenced group member committed"),
   CREDIT_EXCEEDED("a consumer exceeded its prefetch credit"),
+  REDELIVERED("a queue delivered a record after confirming its ack"),
+  SHARED("two live leases held the same record or ordered key"),
+  EARLY("a queue delivered or dead-lettered a record too soon"),
   DIVERGED("replicas hold different entries"),
   UNAVAILABLE("a broker or client failed, or did not recover in time");
 

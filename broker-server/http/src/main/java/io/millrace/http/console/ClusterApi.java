@@ -1,8 +1,8 @@
 package io.millrace.http.console;
 
+import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.admin.Conversions;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.inspect.ClusterHealth;
 import io.millrace.client.internal.inspect.RaftGroupView;
 import io.millrace.client.internal.util.Deadline;
@@ -90,9 +90,13 @@ final class ClusterApi {
   }
 
   Cluster describe() throws InterruptedException {
-// Without a quorum, no surviving broker may be as up to date as describeCluster demands.
-var cluster = ClusterOperations.of(admin).brokerMetadata(localBroker).thenApply(Conversions::cluster).exceptionallyCompose(unregistered -> admin.describeCluster());
-return describe(ClusterHealth.brokersOf(Calls.await(cluster)));
+    // Without a quorum, no surviving broker may be as up to date as describeCluster demands.
+    var cluster =
+        ClusterOperations.of(admin)
+            .brokerMetadata(localBroker)
+            .thenApply(Conversions::cluster)
+            .exceptionallyCompose(unregistered -> admin.describeCluster());
+    return describe(ClusterHealth.brokersOf(Calls.await(cluster)));
   }
 
   private synchronized Cluster describe(List<ClusterHealth.Broker> brokers)

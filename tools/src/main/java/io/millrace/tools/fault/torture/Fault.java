@@ -26,6 +26,10 @@ public enum Fault {
   WIPE,
   /** Crashes the broker and flips a random bit in a random file. */
   CORRUPT,
+  /** Deletes the RocksDB files of all brokers while they run. */
+  DELETE_INDEX,
+  /** Overwrites bytes throughout the RocksDB files of all brokers while they run. */
+  CORRUPT_INDEX,
   /** Delays every fsync. */
   SLOW_FSYNC,
   /** Fails the next fsync and drops the pages that it should have written. */

@@ -78,6 +78,12 @@ final class History {
     completed("heal", "", System.nanoTime(), null);
   }
 
+  /** Returns whether a fault was active at any time in the interval. */
+  synchronized boolean wasActive(Fault fault, double from, double to) {
+    return bands.stream()
+        .anyMatch(band -> band.fault == fault && band.start <= to && band.end >= from);
+  }
+
   double seconds() {
     return clock.seconds();
   }

@@ -1,7 +1,9 @@
 package io.millrace.tools.fault.torture;
 
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.LocalDisk;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.common.TopicPartition;
@@ -14,7 +16,11 @@ import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Waits;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -93,6 +99,8 @@ final class Nemesis {
         kill(broker);
         flipBit(broker, random);
       }
+      case DELETE_INDEX -> forEachIndexFile("delete-file", Files::delete);
+      case CORRUPT_INDEX -> forEachIndexFile("corrupt-file", path -> scramble(path, random));
       case PAUSE -> {
         undos.add(cluster.inject(step.fault(), broker));
         paused.add(broker);
@@ -182,7 +190,10 @@ final class Nemesis {
   }
 
   private void reassign(List<Integer> targets, Random random) throws InterruptedException {
-    TopicPartition partition = RecordWorkload.randomPartition(random);
+    TopicPartition partition =
+        random.nextInt(3) == 0
+            ? QueueWorkload.PARTITIONS.get(0)
+            : RecordWorkload.randomPartition(random);
     var move =
         PartitionMove.newBuilder()
             .setTopic(partition.topic())
@@ -207,6 +218,35 @@ final class Nemesis {
           history.completed("flip-bit", path + " at " + position, System.nanoTime(), null);
           return;
         }
+      }
+    }
+  }
+
+  private interface FileAction {
+    void apply(Path file) throws IOException;
+  }
+
+  /** RocksDB uses the real file system, even if the broker's disk is simulated. */
+  private void forEachIndexFile(String name, FileAction action) throws IOException {
+    Disk disk = new LocalDisk();
+    for (int broker : brokers) {
+      Path directory = DataLayout.queueIndex(cluster.dataDirectory(broker));
+      try {
+        for (Path path : disk.list(directory)) {
+          action.apply(path);
+          history.completed(name, path.toString(), System.nanoTime(), null);
+        }
+      } catch (NoSuchFileException e) {
+        // The broker has no index, or is deleting files itself.
+      }
+    }
+  }
+
+  /** Changes a few bytes in each 4 KiB block. */
+  private static void scramble(Path path, Random random) throws IOException {
+    try (var file = FileChannel.open(path, StandardOpenOption.WRITE)) {
+      for (long at = random.nextInt(16); at < file.size(); at += random.nextInt(1024)) {
+        file.write(ByteBuffer.wrap(new byte[] {(byte) random.nextInt()}), at);
       }
     }
   }

@@ -5,12 +5,16 @@ import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 
 /**
  * The brokers under test, with {@code faults.allowed=true}. They keep their addresses across
  * restarts. A method throws {@link CommandException} if a broker has halted or fails to start.
  */
 public interface TestCluster {
+
+  /** Settings for all brokers. With more memory, the queue index would never use its files. */
+  Map<String, String> SETTINGS = Map.of("queue.index.memory.bytes", "192KiB");
 
   /** Ends a fault. */
   interface Undo {

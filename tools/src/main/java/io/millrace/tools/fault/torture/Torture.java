@@ -45,6 +45,7 @@ public final class Torture {
           OffsetWorkload::new,
           FencingWorkload::new,
           TopicWorkload::new,
+          QueueWorkload::new,
           CompactionWorkload::new,
           RetentionWorkload::new);
 
@@ -197,7 +198,11 @@ public final class Torture {
     var problems = new ArrayList<String>();
     try {
       for (String topic :
-          List.of(RecordWorkload.TOPIC, RetentionWorkload.TOPIC, CompactionWorkload.TOPIC)) {
+          List.of(
+              RecordWorkload.TOPIC,
+              QueueWorkload.TOPIC,
+              RetentionWorkload.TOPIC,
+              CompactionWorkload.TOPIC)) {
         var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
         for (var partition :
             Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {

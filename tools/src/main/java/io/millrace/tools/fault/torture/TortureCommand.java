@@ -133,6 +133,7 @@ public final class TortureCommand implements Callable<Integer> {
     context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
     try (var cluster =
         new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress, kafka)) {
+      TestCluster.SETTINGS.forEach(cluster.local()::addSetting);
       // The brokers restart too often to benefit from the optimizing compiler.
       cluster.local().up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =
