@@ -110,7 +110,6 @@ class ConsoleBrowserIT {
       browser.click("Consumers");
       browser.click("billing");
       browser.awaitText("td", "the group has no members");
-      assertShowsMarkupIn("td");
       browser.click("orders-0");
       browser.awaitText(".lane", "billing group.*1 unprocessed");
 

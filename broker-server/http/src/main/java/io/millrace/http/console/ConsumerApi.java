@@ -22,7 +22,6 @@ import java.util.Objects;
 /** Describes consumer groups and queues, and explains their lag. Thread-safe. */
 final class ConsumerApi {
 
-  private static final Duration KEY_READ_TIME = Duration.ofMillis(300);
   private static final int MAX_DEAD_RECORDS = 100;
 
   record Group(
@@ -59,12 +58,10 @@ final class ConsumerApi {
 
   private final MillraceClient client;
   private final ClusterOperations operations;
-  private final RecordApi records;
 
-  ConsumerApi(MillraceClient client, RecordApi records) {
+  ConsumerApi(MillraceClient client) {
     this.client = client;
     this.operations = ClusterOperations.of(client.admin());
-    this.records = records;
   }
 
   GroupAdmin.Listing groups() throws InterruptedException {
@@ -84,7 +81,7 @@ final class ConsumerApi {
         Conversions.state(membership.getPhase()),
         membership.getKafka(),
         membership.getMembersList().stream().map(ConsumerApi::member).toList(),
-        records.exclusively(() -> diagnose(details)),
+        diagnose(details),
         details.brokerErrors());
   }
 
@@ -98,7 +95,8 @@ final class ConsumerApi {
   }
 
   private List<Progress> diagnose(GroupDetails details) {
-    var diagnosis = new GroupDiagnosis(client, details, KEY_READ_TIME);
+    // The page links to stuck records instead of reading their keys on every poll.
+    var diagnosis = new GroupDiagnosis(client, details, Duration.ZERO);
     List<Progress> partitions = new ArrayList<>();
     for (OffsetFetchResult each : details.partitions()) {
       Committed committed =

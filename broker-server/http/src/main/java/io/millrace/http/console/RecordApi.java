@@ -19,7 +19,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -36,10 +35,14 @@ final class RecordApi {
   private static final int MAX_FIELD_BYTES = 512;
   private static final int MAX_HEADERS = 32;
 
+  /** A batch of empty headers takes about 40 times its size once it is decoded. */
+  private static final int MAX_BATCH_BYTES =
+      (int) Math.min(32 << 20, Runtime.getRuntime().maxMemory() / 128);
+
   private static final ReaderConfig READER =
       ReaderConfig.builder()
           .prefetch(Prefetch.of(PAGE_RECORDS).withBytes(1 << 20).withMaxPollRecords(1))
-          .maxDecompressedBytes(16 << 20)
+          .maxDecompressedBytes(MAX_BATCH_BYTES)
           .dataLossPolicy(DataLossPolicy.SKIP)
           .build();
 
@@ -76,25 +79,17 @@ final class RecordApi {
     long start = lookUp(List.of(partition), OffsetSpec.earliest()).get(partition).offset();
     long end = lookUp(List.of(partition), OffsetSpec.latest()).get(partition).offset();
     long from = Math.max(start, offset < end ? offset : end - PAGE_RECORDS);
-    List<Row> rows = exclusively(() -> read(partition, from, end));
+    List<Row> rows = read(partition, from, end);
     long next = rows.size() < PAGE_RECORDS ? end : rows.get(rows.size() - 1).offset() + 1;
     Long older = from > start ? Math.max(start, from - PAGE_RECORDS) : null;
     return new Page(rows, start, end, older, next < end ? next : null);
   }
 
-  /** Runs work that decodes records, after any other such work has ended. */
-  <T> T exclusively(Supplier<T> work) throws InterruptedException {
+  private List<Row> read(TopicPartition partition, long from, long end)
+      throws InterruptedException {
     if (!reading.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
       throw new HttpException(503, "The console is busy reading other records");
     }
-    try {
-      return work.get();
-    } finally {
-      reading.release();
-    }
-  }
-
-  private List<Row> read(TopicPartition partition, long from, long end) {
     try (var scanner =
         new RecordScanner(client.reader(READER), Map.of(partition, from), Map.of(partition, end))) {
       return Stream.generate(() -> scanner.next(Calls.TIMEOUT))
@@ -102,6 +97,8 @@ final class RecordApi {
           .takeWhile(Objects::nonNull)
           .map(RecordApi::row)
           .toList();
+    } finally {
+      reading.release();
     }
   }
 

@@ -104,13 +104,12 @@ public final class WebConsole implements Route, AutoCloseable {
               .clientId("millrace-console")
               .requestTimeout(Calls.TIMEOUT);
       MillraceClient client = MillraceClient.connect(config.build());
-      var records = new RecordApi(client);
       session =
           new Session(
               client,
               new ClusterApi(client.admin(), broker.identity().id()),
-              new ConsumerApi(client, records),
-              records);
+              new ConsumerApi(client),
+              new RecordApi(client));
     }
     return session;
   }

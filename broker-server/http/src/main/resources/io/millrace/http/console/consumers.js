@@ -84,9 +84,11 @@ export const ConsumersPage = ({ cluster, groups, queues, backlog }) => html`
   <${Queues} queues=${queues} />`;
 
 export function GroupPage({ params: { name }, backlog }) {
+  const offsetLink = ({ topic, partition, committed: { offset = '' } = {} }) =>
+    html`<a href=${link('partition', { topic, partition, offset })}>${count(offset)}</a>`;
   const partitionColumns = [
     column('Partition', row => partitionLink(row.topic, row.partition), 'narrow'),
-    numberColumn('Committed offset', row => row.committed?.offset),
+    column('Committed offset', offsetLink, 'number'),
     numberColumn('Lag', row => row.committed?.lagRecords),
     numberColumn('Oldest unprocessed', row => row.committed?.lagMillis || undefined, duration),
     column('Why', row => lines(row.reasons), 'content'),
