@@ -3,6 +3,7 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
@@ -19,8 +20,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.serialization.StringDeserializer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -45,6 +50,7 @@ class CompactionIT {
         EmbeddedCluster.builder()
             .brokers(3)
             .directory(directory)
+            .kafka()
             .setting("retention.check.interval.millis", 100)
             .setting("segment.delete.delay.millis", 500)
             .setting("scrub.interval.millis", 1000)
@@ -109,6 +115,32 @@ class CompactionIT {
           });
     }
     assertThat(offsets).isEqualTo(topic.read().stream().map(ConsumerRecord::offset).toList());
+  }
+
+  @Test
+  void aKafkaConsumerReadsAcrossGapsIntoTheSegments() {
+    CompactedTopic topic = compacted("kafka");
+    run("topic", "alter", "kafka", "--max-compaction-lag", "0");
+    topic.update(10, 200, 1_000_000);
+    var partition = new org.apache.kafka.common.TopicPartition("kafka", 0);
+    Map<String, Object> config = Map.of("bootstrap.servers", cluster.kafkaBootstrapServers());
+    List<String> read = new ArrayList<>();
+    try (var consumer =
+        new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+      consumer.assign(List.of(partition));
+      consumer.seek(partition, 1);
+      cluster.await(
+          "the last record",
+          CompactedTopic.WAIT_MILLIS,
+          () -> {
+            consumer
+                .poll(Duration.ofMillis(100))
+                .forEach(r -> read.add(r.offset() + r.key() + r.value()));
+            return consumer.position(partition) == topic.endOffset;
+          });
+    }
+    assertThat(read)
+        .isEqualTo(topic.read().stream().map(r -> r.offset() + r.key() + r.value()).toList());
   }
 
   @Test
@@ -200,19 +232,46 @@ class CompactionIT {
 
   @Test
   @Tag("faults")
-  void losingEveryFileNeedsAnOperator() throws IOException {
-    CompactedTopic topic = compacted("all-lost");
-    cluster.ids().forEach(cluster::stop);
-    for (int broker : cluster.ids()) {
-      Files.delete(topic.directory(broker).resolve("compacted"));
-      cluster.start(broker);
-    }
-    client.close();
-    client = MillraceClient.connect(cluster.bootstrapServers());
-    topic.awaitAll("a waiting repair", r -> r.getResync().getStep().contains("operator"));
+  void losingTheOnlyFileNeedsAnOperator() throws IOException {
+    var topic = new CompactedTopic(cluster, client, spec("single").replicas(1));
+    topic.update(3000, 0, 100);
+    int broker = topic.leader();
+    topic.await(
+        broker,
+        "compaction",
+        r -> r.getCompacted().getEndOffset() == 3000 && r.getBytes() < 20_000);
+    flip(topic.directory(broker).resolve("compacted"));
+    topic.await(broker, "a waiting repair", r -> r.getResync().getStep().contains("operator"));
 
-    run("partition", "salvage", "all-lost", "--partition", "0", "--accept-loss-from", "0");
-    topic.awaitAll("salvage", r -> r.getLeader() != 0 && r.getLogStartOffset() == topic.endOffset);
+    assertThat(run("partition", "salvage", "single", "--partition", "0", "--accept-loss-from", "0"))
+        .contains("0 to 2999");
+    topic.await(broker, "salvage", r -> r.getLeader() != 0 && r.getLogStartOffset() == 3000);
+    topic.expected.clear();
+    topic.update(3000, 0, 100);
+    topic.await(broker, "compaction", r -> r.getCompacted().getEndOffset() == 6000);
+    topic.assertLatestValues();
+  }
+
+  @Test
+  @Tag("faults")
+  void compactionFreesFullDisks() throws IOException {
+    Map<Integer, SimulatedDisk> disks = new HashMap<>();
+    for (int id = 1; id <= 3; id++) {
+      disks.put(id, new SimulatedDisk(id));
+      disks.get(id).capacity(16 << 20);
+    }
+    try (var small = EmbeddedCluster.builder().brokers(3).disks(disks::get).start();
+        var smallClient = MillraceClient.connect(small.bootstrapServers())) {
+      var topic =
+          new CompactedTopic(small, smallClient, TopicSpec.builder("t").segmentBytes(1 << 20));
+      topic.update(50_000, 0, 1000);
+      smallClient
+          .admin()
+          .alterTopic("t", TopicChange.builder().cleanupPolicy(CleanupPolicy.COMPACT).build())
+          .join();
+      topic.update(300_000, 500, 1500); // Twice the capacity, well within the file deletion delay.
+      topic.assertLatestValues();
+    }
   }
 
   @Test
@@ -229,15 +288,14 @@ class CompactionIT {
     topic.assertLatestValues();
   }
 
+  private static TopicSpec.Builder spec(String name) {
+    return TopicSpec.builder(name)
+        .cleanupPolicy(CleanupPolicy.COMPACT)
+        .maxCompactionLag(Duration.ofSeconds(1));
+  }
+
   private static CompactedTopic compacted(String name) {
-    var topic =
-        new CompactedTopic(
-            cluster,
-            client,
-            TopicSpec.builder(name)
-                .replicas(3)
-                .cleanupPolicy(CleanupPolicy.COMPACT)
-                .maxCompactionLag(Duration.ofSeconds(1)));
+    var topic = new CompactedTopic(cluster, client, spec(name));
     topic.update(3000, 0, 100);
     topic.update(3000, 100, 200);
     topic.awaitCompacted();

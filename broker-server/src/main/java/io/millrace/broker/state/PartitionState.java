@@ -23,6 +23,9 @@ public final class PartitionState<H> {
   /** A separate version, so that an older broker rejects the image instead of dropping groups. */
   private static final int IMAGE_VERSION_WITH_GROUPS = 2;
 
+  /** Likewise for a clean point, barriers and the state of the extension. */
+  private static final int IMAGE_VERSION_EXTENDED = 3;
+
   private final ProducerTable<H> producers;
   private final ConsumerGroupTable groups;
   private volatile Barriers barriers = Barriers.NONE;
@@ -115,8 +118,10 @@ public final class PartitionState<H> {
     if (cleanPoint.getEndOffset() > 0) {
       image.setCleanPoint(cleanPoint);
     }
+    boolean extended = image.hasCleanPoint() || !barriers.list().isEmpty() || !extension.isEmpty();
+    int plainVersion = groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS;
     return image
-        .setVersion(groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS)
+        .setVersion(extended ? IMAGE_VERSION_EXTENDED : plainVersion)
         .setNextOffset(nextOffset)
         .addAllBarriers(barriers.list())
         .setLogStartOffset(logStartOffset)
@@ -137,14 +142,14 @@ public final class PartitionState<H> {
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalStateException("unreadable partition checkpoint", e);
     }
-    if (image.getVersion() < IMAGE_VERSION || image.getVersion() > IMAGE_VERSION_WITH_GROUPS) {
+    if (image.getVersion() < IMAGE_VERSION || image.getVersion() > IMAGE_VERSION_EXTENDED) {
       throw new IllegalStateException(
           "the partition checkpoint has version "
               + image.getVersion()
               + "; this broker reads versions "
               + IMAGE_VERSION
               + " to "
-              + IMAGE_VERSION_WITH_GROUPS);
+              + IMAGE_VERSION_EXTENDED);
     }
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList());

@@ -121,7 +121,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(2);
     ByteString before = fixture.partition.checkpoint();
-    for (short type : new short[] {1005, 1010, 1001, 1019, 1025, 999}) {
+    for (short type : new short[] {1010, 1001, 1019, 1025, 999}) {
       ByteBuffer entry = ControlBatch.encode(type, new byte[0]);
       assertThatThrownBy(() -> fixture.partition.apply(9, 1, entry, null))
           .isInstanceOf(UnknownControlEntryException.class)
@@ -262,9 +262,9 @@ class PartitionTest {
     ByteString image = fixture.partition.checkpoint();
     assertThatThrownBy(() -> fixture.partition.restore(image, 2, 1))
         .isInstanceOf(IllegalStateException.class);
-    ByteString newer = PartitionImage.newBuilder().setVersion(3).build().toByteString();
+    ByteString newer = PartitionImage.newBuilder().setVersion(4).build().toByteString();
     assertThatThrownBy(() -> fixture.newPartition().restore(newer, 2, 1))
-        .hasMessageContaining("version 3");
+        .hasMessageContaining("version 4");
     assertThatThrownBy(
             () -> fixture.newPartition().restore(ByteString.copyFromUtf8("garbage"), 2, 1))
         .isInstanceOf(IllegalStateException.class);
