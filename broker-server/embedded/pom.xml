@@ -99,6 +99,7 @@
               <include>org.roaringbitmap:*</include>
               <include>org.apache.kafka:*</include>
               <include>org.webjars.npm:*</include>
+              <include>org.mvnpm:*</include>
             </includes>
           </artifactSet>
           <relocations>
@@ -191,8 +192,8 @@
               <shadedPattern>io.millrace.embedded.shaded.org.apache.kafka</shadedPattern>
             </relocation>
             <relocation>
-              <pattern>META-INF.resources.webjars</pattern>
-              <shadedPattern>io.millrace.embedded.shaded.webjars</shadedPattern>
+              <pattern>META-INF.resources</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.resources</shadedPattern>
             </relocation>
           </relocations>
         </configuration>

@@ -4,17 +4,24 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.File;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** The jars for applications contain nothing that could clash with another library. */
 class PublishedJarsIT {
   private static final String SUFFIX = "-" + System.getProperty("millrace.version") + ".jar";
+  private static final String CLIENT_JAR =
+      "../../client-java/shaded/target/millrace-client" + SUFFIX;
+  private static final String TEST_JAR = "target/millrace-test" + SUFFIX;
 
   @Test
   void clientIsSmallAndIsolated() throws IOException {
-    File jar = new File("../../client-java/shaded/target/millrace-client" + SUFFIX);
+    File jar = new File(CLIENT_JAR);
     assertThat(jar.length()).isLessThan(7_900_000);
     assertIsolated(jar, "io.millrace.client", "io/millrace/(client|common)/.*");
   }
@@ -22,9 +29,31 @@ class PublishedJarsIT {
   @Test
   void testSupportIsIsolated() throws IOException {
     assertIsolated(
-        new File("target/millrace-test" + SUFFIX),
-        "io.millrace.embedded",
-        "(META-INF/services/)?io.millrace.embedded.*");
+        new File(TEST_JAR), "io.millrace.embedded", "(META-INF/services/)?io.millrace.embedded.*");
+  }
+
+  /** Relocation can break resource and service lookups, which the other tests would not notice. */
+  @Test
+  @Timeout(180)
+  void optionalPartsWorkAfterRelocation() throws Exception {
+    Stream<String> libraries =
+        Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+            .filter(jar -> jar.matches(".*(slf4j-api|rocksdbjni|kafka-clients)-.*"));
+    String classPath =
+        Stream.concat(Stream.of(CLIENT_JAR, TEST_JAR), libraries)
+            .collect(Collectors.joining(File.pathSeparator));
+    String java = System.getProperty("java.home") + "/bin/java";
+
+    Process application =
+        new ProcessBuilder(
+                java, "-XX:TieredStopAtLevel=1", "-cp", classPath, "src/it/OptionalParts.java")
+            .redirectErrorStream(true)
+            .start();
+
+    assertThat(application.getInputStream())
+        .asString(StandardCharsets.UTF_8)
+        .contains("received from Kafka", "HTTP 200 200 200 200 200");
+    assertThat(application.waitFor()).isZero();
   }
 
   private static void assertIsolated(File file, String module, String ownEntries)
