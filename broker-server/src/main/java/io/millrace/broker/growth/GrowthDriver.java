@@ -68,9 +68,7 @@ public record GrowthDriver(
     String error =
         metadata.submitAndWait(
             MetadataCommands.publishPartitions(topic.id(), count), COMMAND_MILLIS);
-    if (error.isEmpty()) {
-      LOG.info("Topic {} has grown to {} partitions", topic.name(), count);
-    } else {
+    if (!error.isEmpty()) {
       LOG.info("Failed to publish the partitions of {}, will retry: {}", topic.name(), error);
     }
   }

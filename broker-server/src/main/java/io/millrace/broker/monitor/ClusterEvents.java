@@ -126,8 +126,13 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     } else if (topic == null) {
       admin("Deleted topic %s", name);
     } else {
-      admin("Changed topic %s: %s", name, differences(old.settings(), topic.settings()));
+      admin("Changed topic %s: %s", name, differences(requested(old), requested(topic)));
     }
+  }
+
+  /** Returns the settings with the partition count that a growing topic will have. */
+  private static Message requested(TopicEntry topic) {
+    return topic.settings().toBuilder().setPartitions(topic.partitions().size()).build();
   }
 
   private static String differences(Message before, Message after) {

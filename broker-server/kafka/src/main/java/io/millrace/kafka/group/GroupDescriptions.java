@@ -93,7 +93,7 @@ final class GroupDescriptions {
           .addTopicsBuilder()
           .setTopicId(PartitionId.toBytes(topic.id()))
           .setTopic(topic.name())
-          .setPartitions(topic.partitions().size());
+          .setPartitions(topic.settings().getPartitions());
     }
     return result.build();
   }
