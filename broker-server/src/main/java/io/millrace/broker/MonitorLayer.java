@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.queue.QueueMetrics;
+
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Meters;
@@ -52,7 +54,8 @@ final class MonitorLayer {
         new ReplicationMetrics(
                 sampler, raft.metadataGroup, raft.replicas, cluster.leaders, raft.peers)
             ::sample);
-    trackTopics(raft.metadataGroup, partitions.environment.metrics());
+    sampler.addSource(new QueueMetrics(sampler, meters, partitions.queues)::sample);
+trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
     registerMemory(partitions);
   }

@@ -48,7 +48,7 @@ abstract class MonitoredCluster {
     }
     cluster =
         EmbeddedCluster.builder()
-            .http()
+            .http().setting("kafka.listen", "127.0.0.1:0")
             .disks(disks::get)
             .setting("raft.election.timeout.millis", 2000)
             .start();

@@ -1,5 +1,7 @@
 package io.millrace.broker.monitor;
 
+import io.millrace.protocol.message.QueueInfo;
+
 import com.google.protobuf.Message;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -100,7 +102,9 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case DELETE_TOPIC -> topicChanged(command.getDeleteTopic().getName(), before, after);
       case UPDATE_GROUP -> groupChanged(command.getUpdateGroup().getGroup(), before, after);
       case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
-      case SET_TARGETS -> reassigned(before, after);
+      case CREATE_QUEUE -> reportQueues(after, before, "Created");
+case DELETE_QUEUE -> reportQueues(before, after, "Deleted");
+case SET_TARGETS -> reassigned(before, after);
       case SET_DRAINING ->
           admin(
               "%s decommissioning broker %s",
@@ -125,6 +129,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
           name, topic.partitions().size(), topic.settings().getReplicas(), topic.id());
     } else if (topic == null) {
       admin("Deleted topic %s", name);
+reportQueues(before, after, "Deleted");
     } else {
       admin("Changed topic %s: %s", name, differences(requested(old), requested(topic)));
     }
@@ -186,7 +191,12 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     }
   }
 
-  private void reassigned(MetadataState before, MetadataState after) {
+  private void reportQueues(MetadataState state, MetadataState except, String action) {
+for (QueueInfo queue : state.queues().values()) {
+if (!except.queues().containsKey(queue.getName())) { admin("%s queue %s on topic %s", action, queue.getName(), queue.getTopic()); }
+}}
+
+private void reassigned(MetadataState before, MetadataState after) {
     for (RaftGroupId key : before.groupKeys()) {
       List<Integer> from = before.group(key).voterBrokers();
       List<Integer> to = after.group(key).voterBrokers();
