@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Future;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
@@ -124,7 +125,8 @@ class KafkaAdminIT {
 
     alter(OpType.SUBTRACT, "cleanup.policy", "delete").get();
     alter(OpType.DELETE, "segment.ms", null).get();
-    assertThat(overrides("altered")).isEqualTo(Map.of("cleanup.policy", "compact"));
+    assertThat(overrides("altered"))
+        .isEqualTo(Map.of("cleanup.policy", "compact", "segment.ms", "86400000"));
   }
 
   @ParameterizedTest
@@ -157,6 +159,13 @@ class KafkaAdminIT {
         create(new NewTopic("t", Map.of(0, List.of(1)))), InvalidReplicaAssignmentException.class);
     assertFails(
         admin.describeAcls(AclBindingFilter.ANY).values(), UnsupportedVersionException.class);
+  }
+
+  @Test
+  void acceptsHundredsOfTopicsInOneRequest() throws Exception {
+    var topics = IntStream.range(0, 300).mapToObj(i -> topic("many-" + i)).toList();
+    var created = admin.createTopics(topics, new CreateTopicsOptions().validateOnly(true));
+    assertThat(created.numPartitions("many-299").get()).isEqualTo(1);
   }
 
   @Test

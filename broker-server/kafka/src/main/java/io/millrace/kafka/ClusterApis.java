@@ -1,6 +1,5 @@
 package io.millrace.kafka;
 
-import java.util.UUID;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
@@ -28,6 +27,7 @@ import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseBroker;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
+import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopicCollection;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ApiError;
@@ -109,8 +109,10 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
   }
 
   /** Any broker can act as the controller, because it forwards changes to the metadata leader. */
-  private MetadataResponseData toResponse(Map<Integer, HostPort> live, 
-      List<MetadataRequestTopic> requested, Map<String, CompletableFuture<ApiError>> creations) {
+  private MetadataResponseData toResponse(
+      Map<Integer, HostPort> live,
+      List<MetadataRequestTopic> requested,
+      Map<String, CompletableFuture<ApiError>> creations) {
     var response =
         new MetadataResponseData()
             .setClusterId(broker.identity().clusterId())
@@ -124,6 +126,8 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
                         .setNodeId(id)
                         .setHost(address.host())
                         .setPort(address.port())));
+    // Avoid a resize, which takes cubic time if keys collide.
+    response.setTopics(new MetadataResponseTopicCollection(requested.size() + 1));
     for (MetadataRequestTopic item : requested) {
       TopicEntry topic = topics.find(item.name(), item.topicId());
       if (topic == null) {

@@ -14,6 +14,7 @@ import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPar
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
 import org.apache.kafka.common.message.DeleteRecordsResponseData;
 import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsPartitionResult;
+import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsPartitionResultCollection;
 import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsTopicResult;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
@@ -156,6 +157,9 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     var response = new DeleteRecordsResponseData();
     for (DeleteRecordsTopic topic : request.topics()) {
       var topicResult = new DeleteRecordsTopicResult().setName(topic.name());
+      // Avoid a resize, which takes cubic time if keys collide.
+      topicResult.setPartitions(
+          new DeleteRecordsPartitionResultCollection(topic.partitions().size() + 1));
       response.topics().add(topicResult);
       for (DeleteRecordsPartition item : topic.partitions()) {
         topicResult.partitions().add(results.next().setPartitionIndex(item.partitionIndex()));

@@ -3,7 +3,6 @@ package io.millrace.kafka;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -38,7 +37,6 @@ import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.InvalidPartitionsException;
 import org.apache.kafka.common.errors.InvalidReplicaAssignmentException;
-import org.apache.kafka.common.errors.InvalidRequestException;
 import org.apache.kafka.common.message.CreatePartitionsRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
 import org.apache.kafka.common.message.CreatePartitionsResponseData;
@@ -271,12 +269,6 @@ record TopicApis(BrokerServices broker) {
       Errors invalid,
       Function<T, CompletableFuture<ResponseContext>> change,
       BiConsumer<T, ApiError> report) {
-    int limit = RequestLimits.DEFAULT.maxTopics();
-    if (items.size() > limit) {
-      throw new InvalidRequestException(
-          "Request has %d topics, the limit is %d. Split the request"
-              .formatted(items.size(), limit));
-    }
     CompletableFuture<Void> reported = completedFuture(null);
     for (T item : items) {
       reported =

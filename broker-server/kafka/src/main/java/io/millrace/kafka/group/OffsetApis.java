@@ -27,6 +27,7 @@ import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResp
 import org.apache.kafka.common.message.OffsetDeleteRequestData;
 import org.apache.kafka.common.message.OffsetDeleteResponseData;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartition;
+import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartitionCollection;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponseTopic;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
@@ -166,6 +167,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
     Writes writes = new Writes();
     for (var topic : request.data().topics()) {
       var results = new OffsetDeleteResponseTopic().setName(topic.name());
+      // Avoid a resize, which takes cubic time if keys collide.
+      results.setPartitions(
+          new OffsetDeleteResponsePartitionCollection(topic.partitions().size() + 1));
       response.topics().add(results);
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());

@@ -1,26 +1,61 @@
 package io.millrace.kafka.protocol;
 
+import io.millrace.broker.api.RequestLimits;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import java.nio.ByteBuffer;
 import org.apache.kafka.common.errors.InvalidRequestException;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
 
 /**
- * Limits the memory that decoding one request allocates. Kafka's generated classes trust any array
- * length up to the remaining bytes, and build an object from as little as one byte, so a frame
- * could otherwise expand fifty-fold. Record batches are not copied and do not count.
+ * Limits the memory and time needed to decode one request. Kafka's generated classes trust any
+ * array length up to the remaining bytes, and build an object from as little as one byte, so a
+ * frame could otherwise expand fifty-fold. Record batches are not copied and do not count.
+ *
+ * <p>Some arrays become hash tables, whose resizing takes cubic time if their keys collide. A
+ * Produce request that repeats one topic 8,000 times would block the event loop for minutes. So
+ * only plain lists may be long.
  */
 final class BoundedReader extends ByteBufferAccessor {
 
-  static final int MAX_ARRAY_LENGTH = 10_000;
   static final int MAX_HEAP_BYTES = 8 << 20;
 
   /** Estimates a field's share of the request and response objects. */
   private static final int BYTES_PER_FIELD = 128;
 
+  /** The maximum lengths of a request's first array, usually its topics, and of all later ones. */
+  record ArrayLimits(int first, int later) {
+
+    /** For a request that is decoded only to be rejected. */
+    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100);
+
+    static ArrayLimits of(ApiKeys api) {
+      return switch (api) {
+        // These requests have no hash tables.
+        case METADATA,
+            FETCH,
+            LIST_OFFSETS,
+            DESCRIBE_CONFIGS,
+            DESCRIBE_GROUPS,
+            OFFSET_COMMIT,
+            OFFSET_FETCH ->
+            new ArrayLimits(10_000, 10_000);
+        // These list the partitions of each topic.
+        case PRODUCE, OFFSET_FOR_LEADER_EPOCH, DELETE_RECORDS, OFFSET_DELETE ->
+            new ArrayLimits(RequestLimits.DEFAULT.maxTopics(), TopicSettingsRules.MAX_PARTITIONS);
+        default -> new ArrayLimits(RequestLimits.DEFAULT.maxTopics(), 100);
+      };
+    }
+  }
+
+  private final ArrayLimits limits;
+  private int remainingCalls;
+  private int lastLength;
   private long heapBytes;
 
-  BoundedReader(ByteBuffer request) {
+  BoundedReader(ByteBuffer request, ArrayLimits limits) {
     super(request);
+    this.limits = limits;
   }
 
   /** Returns the estimated memory of everything read so far. */
@@ -28,10 +63,17 @@ final class BoundedReader extends ByteBufferAccessor {
     return heapBytes;
   }
 
-  /** The generated classes call this only to check the length of an array. */
+  /** The codec calls this once at the start of the body, and then after each array length. */
   @Override
   public int remaining() {
-    return Math.min(super.remaining(), MAX_ARRAY_LENGTH);
+    int array = remainingCalls++;
+    int limit = array == 1 ? limits.first : limits.later;
+    if (array > 0 && lastLength > limit) {
+      throw new InvalidRequestException(
+          "An array has %d elements, the limit is %d. Split the request"
+              .formatted(lastLength, limit));
+    }
+    return super.remaining();
   }
 
   @Override
@@ -43,7 +85,8 @@ final class BoundedReader extends ByteBufferAccessor {
   @Override
   public int readInt() {
     charge(BYTES_PER_FIELD);
-    return super.readInt();
+    lastLength = super.readInt();
+    return lastLength;
   }
 
   @Override
@@ -55,7 +98,9 @@ final class BoundedReader extends ByteBufferAccessor {
   @Override
   public int readUnsignedVarint() {
     charge(BYTES_PER_FIELD);
-    return super.readUnsignedVarint();
+    int value = super.readUnsignedVarint();
+    lastLength = value - 1; // 0 stands for null (KIP-482).
+    return value;
   }
 
   @Override

@@ -9,6 +9,8 @@ import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.net.OrderedProtocol;
+import io.millrace.http.server.Response;
+import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
 import java.util.Map;
 import java.util.Objects;
@@ -63,15 +65,17 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   @Override
   public Exchange handle(Connection connection, ByteBuffer bytes) {
-    BoundedReader in = new BoundedReader(bytes);
+    BoundedReader in;
     RequestHeader header;
     AbstractRequest request;
     try {
       ApiKeys key = ApiKeys.forId(bytes.getShort(bytes.position()));
       short version = bytes.getShort(bytes.position() + Short.BYTES);
+      boolean supported = apis.find(key, version) != null;
+      in = new BoundedReader(bytes, supported ? ArrayLimits.of(key) : ArrayLimits.UNSUPPORTED);
       short headerVersion = key.requestHeaderVersion(version);
       header = new RequestHeader(new RequestHeaderData(in, headerVersion), headerVersion);
-      if (key == ApiKeys.API_VERSIONS && apis.find(key, version) == null) {
+      if (key == ApiKeys.API_VERSIONS && !supported) {
         return offerOlderVersions(header);
       }
       request = AbstractRequest.parseRequest(key, version, in).request;
@@ -166,7 +170,7 @@ public final class KafkaProtocol implements OrderedProtocol {
   }
 
   private void logClose(Connection connection, ApiKeys key, Throwable failure) {
-    if (failure instanceof CloseConnectionException) {
+    if (failure instanceof CloseConnectionException || failure instanceof ApiException) {
       errors.recordEvent(
           key.name,
           "Closing the connection from " + connection.remote() + ": " + failure.getMessage());

@@ -11,6 +11,7 @@ import java.lang.management.ManagementFactory;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.concurrent.CompletableFuture;
 import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
@@ -23,6 +24,9 @@ import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.ByteBufferAccessor;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.requests.RequestUtils;
 
@@ -42,6 +46,27 @@ class KafkaProtocolTest {
   private final ByteBudget budget = new ByteBudget(1 << 20);
   private final KafkaProtocol protocol = new KafkaProtocol(apis, budget, new SimpleMeterRegistry());
 
+  private final CompletableFuture<ApiMessage> result = new CompletableFuture<>();
+
+  KafkaProtocolTest() {
+    for (ApiKeys key : EnumSet.complementOf(EnumSet.of(ApiKeys.API_VERSIONS))) {
+      apis.add(key, 0, 5, request -> result);
+    }
+    // Loading the codec's classes allocates too.
+    AbstractRequest.parseRequest(
+        ApiKeys.METADATA, (short) 0, new ByteBufferAccessor(frame.duplicate()));
+  }
+
+  @Example
+  void thousandsOfCollidingTopicsAreRejected() {
+    frame
+        .putShort(0, ApiKeys.PRODUCE.id)
+        .putShort(2, (short) 3)
+        .putShort(12, (short) 1)
+        .putInt(18, 2000);
+    assertThat(assertBounded().response()).isCompletedExceptionally();
+  }
+
   /** Zeros decode as empty elements, so a large count in front of them is valid. */
   @Property(tries = 2000)
   void anyCountAtAnyPositionAllocatesLittle(
@@ -50,6 +75,7 @@ class KafkaProtocolTest {
       @ForAll @IntRange(min = 10, max = 30) int position,
       @ForAll @IntRange(max = 30) int bits) {
     frame.clear().putShort(0, key.id).putShort(2, (short) version).putInt(position, 1 << bits);
+    result.completeExceptionally(new CloseConnectionException("decoded"));
     assertBounded();
     frame.putInt(position, 0);
   }
@@ -70,8 +96,6 @@ class KafkaProtocolTest {
 
   @Example
   void exhaustedBudgetRejectsOnlyLargeRequests() {
-    var pending = new CompletableFuture<ApiMessage>();
-    apis.add(ApiKeys.METADATA, 1, 1, request -> pending);
     var large =
         new MetadataRequestData().setTopics(Collections.nCopies(9000, new MetadataRequestTopic()));
 
@@ -79,11 +103,12 @@ class KafkaProtocolTest {
     assertThat(protocol.handle(CONNECTION, encode(large)).response()).isCompletedExceptionally();
     assertThat(protocol.handle(CONNECTION, encode(new MetadataRequestData())).response())
         .isNotDone();
-    pending.completeExceptionally(new CloseConnectionException("test"));
+    result.completeExceptionally(new CloseConnectionException("test"));
     assertThat(budget.used()).isZero();
   }
 
   private Exchange assertBounded() {
+    result.completeExceptionally(Errors.INVALID_REQUEST.exception());
     long before = THREADS.getCurrentThreadAllocatedBytes();
     Exchange exchange = protocol.handle(CONNECTION, frame);
     assertThat(THREADS.getCurrentThreadAllocatedBytes() - before)
