@@ -22,11 +22,13 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
@@ -56,9 +58,17 @@ class QueueEngineTest {
   }
 
   @AfterProperty
-  void deleteStore() {
+  void deleteStore() throws IOException {
     store.close();
-    org.assertj.core.util.Files.delete(directory.toFile());
+    deleteTree(directory);
+  }
+
+  private static void deleteTree(Path root) throws IOException {
+    try (Stream<Path> paths = Files.walk(root)) {
+      for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
+    }
   }
 
   @Property(tries = 150)
@@ -267,10 +277,10 @@ class QueueEngineTest {
   }
 
   @Example
-  void storeFailsLoudlyAndStartsOverWhenItsFilesAreDeleted() {
+  void storeFailsLoudlyAndStartsOverWhenItsFilesAreDeleted() throws IOException {
     IndexStore.Table bystander = store.newTable();
     bystander.put(new long[] {1}, 1);
-    org.assertj.core.util.Files.delete(directory.resolve("index").toFile());
+    deleteTree(directory.resolve("index"));
     IndexStore.Table table = store.newTable();
     assertThatThrownBy(
             () ->
