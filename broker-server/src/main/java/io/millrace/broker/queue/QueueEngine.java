@@ -17,7 +17,6 @@ import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -133,14 +132,7 @@ final class QueueEngine implements AutoCloseable {
 
   /** Indexes consecutive records, and finishes those that are filtered or duplicates. */
   void index(List<QueueRecord> records) {
-    Map<Disposition, List<Long>> skipped = new EnumMap<>(Disposition.class);
-    for (QueueRecord record : records) {
-      Disposition disposition = index.add(record, now);
-      if (disposition != null) {
-        skipped.computeIfAbsent(disposition, key -> new ArrayList<>()).add(record.offset());
-      }
-    }
-    skipped.forEach((disposition, offsets) -> finish(offsets, disposition));
+    index.addAll(records, now).forEach((disposition, offsets) -> finish(offsets, disposition));
   }
 
   /** Sets the time, and ends the leases, delays and TTLs that have run out. */
@@ -156,7 +148,7 @@ final class QueueEngine implements AutoCloseable {
       }
     }
     update(timedOut, this::timeOut);
-    index.advance(now, STEP_RECORDS);
+    index.advance(now);
     if (canDiscard()) {
       discardUndeliverable();
     }

@@ -10,7 +10,10 @@ import io.millrace.protocol.message.QueueRecordState;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 
 /**
@@ -52,6 +55,7 @@ final class QueueIndex implements AutoCloseable {
   private final KeyChains chains;
   private final DedupWindow dedup;
   private final TimerTable delayTimers;
+  private final List<long[]> newDelays = new ArrayList<>();
   private final TimerTable expiryTimers;
 
   /** Maps an offset to its expiry time, so that finishing a record can cancel its timer. */
@@ -86,10 +90,21 @@ final class QueueIndex implements AutoCloseable {
     return queue.getSettings().getDedupWindowMillis() > 0;
   }
 
-  /**
-   * Adds the next record. Returns null, or the disposition with which the caller must finish it.
-   */
-  Disposition add(QueueRecord record, long now) {
+  /** Adds the next records. Returns the offsets that the caller must finish without a delivery. */
+  Map<Disposition, List<Long>> addAll(List<QueueRecord> records, long now) {
+    Map<Disposition, List<Long>> skipped = new EnumMap<>(Disposition.class);
+    for (QueueRecord record : records) {
+      Disposition disposition = add(record, now);
+      if (disposition != null) {
+        skipped.computeIfAbsent(disposition, key -> new ArrayList<>()).add(record.offset());
+      }
+    }
+    delayTimers.addAll(newDelays);
+    newDelays.clear();
+    return skipped;
+  }
+
+  private Disposition add(QueueRecord record, long now) {
     long offset = record.offset();
     endOffset = offset + 1;
     Disposition skipped = screen(record);
@@ -135,9 +150,10 @@ final class QueueIndex implements AutoCloseable {
 
   private void startTimers(QueueRecord record, long now) {
     long offset = record.offset();
-    if (record.deliverAt() > now) {
+    long deliverAt = record.deliverAt();
+    if (deliverAt > now) {
       delayed.add(offset);
-      delayTimers.add(record.deliverAt(), offset);
+      newDelays.add(new long[] {deliverAt, offset});
     }
     long expiresAt = record.expiresAt(queue.getSettings().getTtlMillis());
     if (expiresAt <= now) {
@@ -148,14 +164,14 @@ final class QueueIndex implements AutoCloseable {
     }
   }
 
-  /** Fires up to {@code maxCount} timers of each kind. */
-  void advance(long now, int maxCount) {
-    for (long offset : expiryTimers.poll(now, maxCount)) {
+  /** Fires a bounded number of timers. */
+  void advance(long now) {
+    for (long offset : expiryTimers.poll(now)) {
       ready.remove(offset);
       expired.add(offset);
       classify(offset);
     }
-    for (long offset : delayTimers.poll(now, maxCount)) {
+    for (long offset : delayTimers.poll(now)) {
       if (delayed.remove(offset)) {
         classify(offset);
       }

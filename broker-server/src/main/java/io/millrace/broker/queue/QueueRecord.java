@@ -70,8 +70,11 @@ record QueueRecord(RecordView view, long logTime) {
   /** Returns the expiry time under a queue's TTL (0 for none), or {@code Long.MAX_VALUE}. */
   long expiresAt(long ttlMillis) {
     long own = time(QueueHeaders.EXPIRES_AT, Long.MAX_VALUE);
+    if (ttlMillis == 0) {
+      return own;
+    }
     long due = Math.max(deliverAt(), logTime + LOG_TIME_RESOLUTION_MILLIS);
-    return ttlMillis == 0 ? own : Math.min(own, due + ttlMillis);
+    return Math.min(own, due + ttlMillis);
   }
 
   private long time(String header, long absent) {

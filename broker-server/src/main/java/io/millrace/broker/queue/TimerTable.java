@@ -9,6 +9,8 @@ import java.util.List;
  */
 final class TimerTable implements AutoCloseable {
 
+  private static final int TIMERS_PER_ROW = 32;
+  private static final int ROWS_PER_POLL = 512;
   private static final long[] NEVER = {Long.MAX_VALUE, 0};
 
   private final IndexStore.Table rows;
@@ -20,16 +22,30 @@ final class TimerTable implements AutoCloseable {
     rows = store.newTable();
   }
 
+  /** Adds a timer in a row of its own, so that it can be removed. */
   void add(long time, long offset) {
-    long[] key = {time, offset};
-    rows.put(key);
-    if (Arrays.compare(key, lowerBound) < 0) {
-      lowerBound = key;
-    }
+    putRow(new long[] {time, offset});
   }
 
   void remove(long time, long offset) {
     rows.delete(time, offset);
+  }
+
+  /** Adds (time, offset) pairs that cannot be removed. Sharing rows saves most of the writes. */
+  void addAll(List<long[]> timers) {
+    long[] sorted = timers.stream().sorted(Arrays::compare).flatMapToLong(Arrays::stream).toArray();
+    for (int i = 0; i < sorted.length; i += 2 * TIMERS_PER_ROW) {
+      putRow(Arrays.copyOfRange(sorted, i, Math.min(sorted.length, i + 2 * TIMERS_PER_ROW)));
+    }
+  }
+
+  /** Stores ascending pairs under the first of them. */
+  private void putRow(long[] pairs) {
+    long[] key = Arrays.copyOf(pairs, 2);
+    rows.put(key, pairs);
+    if (Arrays.compare(key, lowerBound) < 0) {
+      lowerBound = key;
+    }
   }
 
   /** Returns a time before which no timer is due. */
@@ -37,20 +53,25 @@ final class TimerTable implements AutoCloseable {
     return lowerBound[0];
   }
 
-  /** Removes the timers that are due, earliest first, and returns their offsets. */
-  List<Long> poll(long now, int maxCount) {
+  /** Removes a bounded number of the timers that are due, and returns their offsets. */
+  List<Long> poll(long now) {
     if (nextTime() > now) {
       return List.of();
     }
-    List<long[]> keys = rows.keys(lowerBound, key -> key[0] <= now, maxCount + 1);
+    List<long[]> keys = rows.keys(lowerBound, key -> key[0] <= now, ROWS_PER_POLL);
+    boolean more =
+        keys.size() == ROWS_PER_POLL || (!keys.isEmpty() && keys.get(keys.size() - 1)[0] > now);
+    lowerBound = more ? keys.remove(keys.size() - 1) : NEVER;
     List<Long> due = new ArrayList<>();
-    lowerBound = NEVER;
     for (long[] key : keys) {
-      if (key[0] <= now && due.size() < maxCount) {
-        rows.delete(key);
-        due.add(key[1]);
-      } else {
-        lowerBound = key;
+      long[] pairs = rows.get(key);
+      rows.delete(key);
+      int next = 0;
+      for (; next < pairs.length && pairs[next] <= now; next += 2) {
+        due.add(pairs[next + 1]);
+      }
+      if (next < pairs.length) {
+        putRow(Arrays.copyOfRange(pairs, next, pairs.length));
       }
     }
     return due;

@@ -200,6 +200,28 @@ class QueueEngineTest {
   }
 
   @Example
+  void manyDelayedRecordsBecomeReadyExactlyWhenDue() {
+    start(QueueSettings.newBuilder());
+    long[] times = random.longs(40_000, model.now, model.now + 100_000).toArray();
+    for (long time : times) {
+      append(null, Map.of(QueueHeaders.DELIVER_AT, time));
+      if (random.nextInt(1000) == 0) {
+        catchUp();
+      }
+    }
+    for (long step = 1; step < 200_000; step *= 3) {
+      model.now += step;
+      catchUp();
+      assertThat(engine.peek(times.length, times.length))
+          .isEqualTo(
+              LongStream.range(0, times.length)
+                  .filter(i -> times[(int) i] <= model.now)
+                  .boxed()
+                  .toList());
+    }
+  }
+
+  @Example
   void backoffDoublesUpToItsLimit() {
     start(
         QueueSettings.newBuilder()
