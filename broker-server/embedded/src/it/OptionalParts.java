@@ -36,7 +36,7 @@ public class OptionalParts {
 
       var statuses = new StringBuilder("HTTP");
       for (String path :
-          List.of("/metrics", "/", "/api/cluster", "/static/uplot.js", "/static/preact.js")) {
+          List.of("/metrics", "/", "/api/cluster", "/console/uplot.js", "/console/preact.js")) {
         var http =
             (HttpURLConnection)
                 URI.create(cluster.httpUrl(1)).resolve(path).toURL().openConnection();
