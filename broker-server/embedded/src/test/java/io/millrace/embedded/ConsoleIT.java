@@ -3,6 +3,7 @@ package io.millrace.embedded;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -164,6 +165,22 @@ class ConsoleIT {
         .map(value -> value.get("text").asText())
         .containsExactly("<script>\n", "1b 5b 32 4a", "61 e2 80 ae", "€".repeat(4096 / 3), "61 e2");
     assertThat(page.at("/records/3/value/truncated").asBoolean()).isTrue();
+  }
+
+  @Test
+  void doesNotDecodeABatchThatCouldExhaustTheHeap() {
+    long limit = Runtime.getRuntime().maxMemory() / 128;
+    assumeTrue(limit < 12 << 20, "a larger heap has room for any batch");
+    client
+        .admin()
+        .createTopic(
+            TopicSpec.builder("large").partitions(1).replicas(1).maxRecordBytes(12 << 20).build())
+        .join();
+    client.producer().send(ProducerRecord.of("large", new byte[(int) limit])).join();
+
+    Reply reply = get(cluster, "/api/records?topic=large&partition=0");
+    assertThat(reply.status()).isEqualTo(422);
+    assertThat(reply.body()).contains("the limit is " + limit);
   }
 
   @Test

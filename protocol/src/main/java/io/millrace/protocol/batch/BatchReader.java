@@ -26,8 +26,18 @@ public final class BatchReader {
       throws InvalidBatchException {
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
-    return parse(
-        header, Codecs.decompress(header, BatchChecks.records(batch), maxDecompressedBytes));
+    ByteBuffer records =
+        Codecs.decompress(header, BatchChecks.records(batch), maxDecompressedBytes);
+    // Decoded records can be many times larger, so uncompressed batches need the limit too.
+    if (records.remaining() > maxDecompressedBytes) {
+      throw new InvalidBatchException(
+          ErrorCode.UNREADABLE_BATCH,
+          "the records have %s bytes; the limit is %s"
+              .formatted(records.remaining(), maxDecompressedBytes),
+          header.nextOffset(),
+          null);
+    }
+    return parse(header, records);
   }
 
   /**

@@ -56,9 +56,11 @@ class BatchReaderTest {
   }
 
   @Test
-  void recordsWithoutCompressionNeedNoLimit() throws InvalidBatchException {
+  void limitAlsoAppliesWithoutCompression() throws InvalidBatchException {
     ByteBuffer batch = TestBatches.build(Compression.NONE, TestBatches.sample());
-    assertThat(BatchReader.records(batch, 0)).isEqualTo(views(0, TestBatches.sample()));
+    int exact = batch.remaining() - BatchHeader.SIZE;
+    assertThat(unreadable(batch, exact - 1)).hasMessageContaining("the limit is " + (exact - 1));
+    assertThat(BatchReader.records(batch, exact)).isEqualTo(views(0, TestBatches.sample()));
   }
 
   @Test

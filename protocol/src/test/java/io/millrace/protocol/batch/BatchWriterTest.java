@@ -52,7 +52,7 @@ class BatchWriterTest {
     assertThat(batch.remaining())
         .isLessThanOrEqualTo(
             (int) BatchWriter.singleRecordBatchBytes(null, inputs.get(0).value(), List.of()));
-    assertThat(BatchReader.records(batch, 0)).isEqualTo(views(0, inputs));
+    assertThat(BatchReader.records(batch, 2 * TestBatches.MIB)).isEqualTo(views(0, inputs));
   }
 
   @Test
@@ -103,7 +103,7 @@ class BatchWriterTest {
     ByteBuffer batch = writer.build(-1, (short) -1, -1);
     assertThat(BatchHeader.read(batch, 0).compression()).isEqualTo(Compression.NONE);
     assertThat(batch.remaining()).isEqualTo(estimate);
-    assertThat(BatchReader.records(batch, 0)).isEqualTo(views(0, inputs));
+    assertThat(BatchReader.records(batch, 2 * TestBatches.MIB)).isEqualTo(views(0, inputs));
   }
 
   @ParameterizedTest

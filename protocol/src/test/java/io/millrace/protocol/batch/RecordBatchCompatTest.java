@@ -173,7 +173,7 @@ class RecordBatchCompatTest {
     RecordView expected =
         new RecordView(0, -1, new byte[] {0, 0, 0x03, (byte) 0xF2}, value, List.of());
     assertThat(kafkaViews(single(asRecord))).containsExactly(expected);
-    assertThat(BatchReader.records(asRecord, 0)).containsExactly(expected);
+    assertThat(BatchReader.records(asRecord, TestBatches.MIB)).containsExactly(expected);
   }
 
   private static MutableRecordBatch single(ByteBuffer batch) {

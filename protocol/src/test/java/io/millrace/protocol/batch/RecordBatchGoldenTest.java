@@ -116,6 +116,7 @@ class RecordBatchGoldenTest {
     ByteBuffer batch =
         TestBatches.build(Compression.NONE, inputs, producerId, (short) epoch, sequence);
     assertThat(hex(batch)).isEqualTo(hex(fromHex(golden)));
-    assertThat(BatchReader.records(fromHex(golden), 0)).isEqualTo(views(0, inputs));
+    assertThat(BatchReader.records(fromHex(golden), 2 * TestBatches.MIB))
+        .isEqualTo(views(0, inputs));
   }
 }

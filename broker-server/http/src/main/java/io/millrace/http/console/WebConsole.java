@@ -63,6 +63,7 @@ public final class WebConsole implements Route, AutoCloseable {
     return switch (code) {
       case INVALID_TOPIC_NAME, INVALID_GROUP_NAME, WRONG_GROUP_TYPE -> 400;
       case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
+      case UNREADABLE_BATCH -> 422;
       default -> 503;
     };
   }

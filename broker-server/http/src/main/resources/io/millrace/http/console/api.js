@@ -3,15 +3,16 @@ import { useEffect, useState } from './preact.js';
 const TIMEOUT_MILLIS = 10_000;
 const RETRY_MILLIS = 1000;
 
-/** An interval that stops polling after the first success. */
+/** An interval that stops polling after the first success or permanent error. */
 export const ONCE = null;
 
 async function get(url) {
   const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MILLIS) }).catch(() => {
     throw new Error('The broker that serves this page does not respond');
   });
-  if (!response.ok) throw new Error((await response.text()).trim());
-  return response.json();
+  if (response.ok) return response.json();
+  const message = (await response.text()).trim();
+  throw Object.assign(new Error(message), { permanent: response.status < 500 });
 }
 
 /**
@@ -26,9 +27,9 @@ export function useApi(endpoint, params = {}, intervalMillis = 1000) {
     async function poll(previous) {
       const next = await get(url).then(
         data => ({ url, data, time: Date.now() }),
-        error => ({ ...previous, url, error: error.message }));
+        error => ({ ...previous, url, error: error.message, permanent: error.permanent }));
       if (active) setFeed(next);
-      const delay = next.error ? RETRY_MILLIS : intervalMillis;
+      const delay = next.error && !next.permanent ? RETRY_MILLIS : intervalMillis;
       if (delay !== ONCE) setTimeout(() => active && poll(next), delay);
     }
     poll({});
