@@ -120,6 +120,7 @@ final class PartitionLayer {
             executors,
             environment.clock(),
             context.diskSpace,
+            context.meters,
             config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS));
     retention =
         new RetentionManager(

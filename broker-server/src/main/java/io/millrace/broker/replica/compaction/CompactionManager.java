@@ -1,8 +1,11 @@
 package io.millrace.broker.replica.compaction;
 
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
@@ -67,6 +70,8 @@ public final class CompactionManager implements AutoCloseable {
 
   private final ClusterClock clock;
   private final DiskSpace diskSpace;
+  private final Counter writtenBytes;
+  private final Counter failures;
   private final ScheduledThreadPoolExecutor thread;
   private final Map<Replica, Progress> replicas = new WeakHashMap<>();
 
@@ -74,9 +79,17 @@ public final class CompactionManager implements AutoCloseable {
   private final long releaseDelayNanos;
 
   public CompactionManager(
-      BrokerExecutors executors, ClusterClock clock, DiskSpace diskSpace, long deleteDelayMillis) {
+      BrokerExecutors executors,
+      ClusterClock clock,
+      DiskSpace diskSpace,
+      MeterRegistry meters,
+      long deleteDelayMillis) {
     this.clock = clock;
     this.diskSpace = diskSpace;
+    this.writtenBytes =
+        Meters.counter(meters, "millrace.compaction.bytes", "Bytes that compaction wrote");
+    this.failures =
+        Meters.counter(meters, "millrace.compaction.failures", "Failed compaction passes");
     this.releaseDelayNanos =
         TimeUnit.MILLISECONDS.toNanos(Math.min(deleteDelayMillis, MAX_RELEASE_DELAY_MILLIS));
     this.thread = executors.newScheduler("compaction", 1);
@@ -153,6 +166,7 @@ public final class CompactionManager implements AutoCloseable {
       if (replica.log().isClosed()) {
         return;
       }
+      failures.increment();
       if (e instanceof CorruptLogException || e instanceof LogFailedException) {
         replica.storageFailed(e);
       } else {
@@ -180,6 +194,7 @@ public final class CompactionManager implements AutoCloseable {
     long startNanos = System.nanoTime();
     new Compactor(replica.log(), point, logStartOffset, partition.logTime(), limits).run();
     CompactedInfo file = replica.log().compacted().info();
+    writtenBytes.increment((double) file.getBytes());
     LOG.info(
         "{}: compacted the offsets below {} to {} records ({} bytes) in {} ms",
         replica.name(),

@@ -91,7 +91,10 @@ final class FetchResponseHandler {
     }
     for (int i = 0; i < Math.min(fetch.cursors().size(), response.getResultsCount()); i++) {
       String topic = fetch.cursors().get(i).partition.topic();
-      metadata.partitionCountHint(topic, response.getResults(i).getPartitionCount());
+      int count = response.getResults(i).getPartitionCount();
+      if (count > 0) {
+        metadata.partitionCountHint(topic, count);
+      }
     }
   }
 
