@@ -303,7 +303,8 @@ class LogCommandTest {
     TestTerminal.Finished rejected = run("log", "dump", notes.toString());
     assertThat(rejected.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(rejected.errorLines()).hasSize(1);
-    assertThat(rejected.err()).contains(notes + " is not a segment (*.log), hard state file");
+    assertThat(rejected.err())
+        .contains(notes + " is not a segment (*.log), compacted file, hard state file");
 
     Path missing = home.resolve("missing");
     assertThat(run("log", "verify", missing.toString()).err())
