@@ -214,10 +214,10 @@ public final class BrokerConfig {
   public static final ConfigKey<Long> QUEUE_INDEX_MEMORY_BYTES =
       define(
           "queue.index.memory.bytes",
-          size(192 << 10),
+          size(1),
           config -> 48L * MIB,
           "Approximate native memory for the index of all queues. The rest of the"
-              + " index is on disk. Minimum: 192 KiB. Default: 48 MiB.");
+              + " index is on disk. Default: 48 MiB.");
 
   public static final ConfigKey<Long> APPEND_INFLIGHT_BYTES =
       define(

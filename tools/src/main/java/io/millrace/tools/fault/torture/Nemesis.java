@@ -99,7 +99,7 @@ final class Nemesis {
         kill(broker);
         flipBit(broker, random);
       }
-      case DELETE_INDEX -> forEachIndexFile("delete-file", Files::delete);
+      case DELETE_INDEX -> forEachIndexFile("delete-file", Nemesis::erase);
       case CORRUPT_INDEX -> forEachIndexFile("corrupt-file", path -> scramble(path, random));
       case PAUSE -> {
         undos.add(cluster.inject(step.fault(), broker));
@@ -240,6 +240,12 @@ final class Nemesis {
         // The broker has no index, or is deleting files itself.
       }
     }
+  }
+
+  /** Empties the file first, because RocksDB would keep reading it through its open descriptor. */
+  private static void erase(Path path) throws IOException {
+    FileChannel.open(path, StandardOpenOption.WRITE, StandardOpenOption.TRUNCATE_EXISTING).close();
+    Files.delete(path);
   }
 
   /** Changes a few bytes in each 4 KiB block. */

@@ -13,8 +13,8 @@ import java.util.Map;
  */
 public interface TestCluster {
 
-  /** Settings for all brokers. With more memory, the queue index would never use its files. */
-  Map<String, String> SETTINGS = Map.of("queue.index.memory.bytes", "192KiB");
+  /** Settings for all brokers. Without a cache, the queue index notices damage to its files. */
+  Map<String, String> SETTINGS = Map.of("queue.index.memory.bytes", "1KiB");
 
   /** Ends a fault. */
   interface Undo {
