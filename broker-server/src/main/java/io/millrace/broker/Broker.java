@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
@@ -29,7 +31,6 @@ import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -39,6 +40,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -65,7 +67,7 @@ public final class Broker implements AutoCloseable {
   private final PartitionLayer partitions;
   private final ApiLayer api;
   private final MonitorLayer monitor;
-  private final List<Listener> listeners = new ArrayList<>();
+  private final List<Listener> listeners;
   private final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses =
       new ConcurrentHashMap<>();
   private volatile InetSocketAddress advertised;
@@ -82,6 +84,7 @@ public final class Broker implements AutoCloseable {
       throws IOException {
     int id = config.get(BrokerConfig.BROKER_ID);
     PeerCredentials credentials = PeerSecurity.load(config);
+    List<Listener> listeners = loadListeners(config);
     JRaftRuntime.ensureStarted();
     CompletableFuture<Broker> started = new CompletableFuture<>();
     Consumer<String> stopAction =
@@ -93,7 +96,10 @@ public final class Broker implements AutoCloseable {
     try {
       PeerSecurity.requireSecret(credentials, id, directory.bootstrapVoters());
       var handler = new FatalErrorHandler(stopAction);
-      broker = new Broker(new BrokerContext(config, credentials, disk, directory, handler));
+      var context =
+          new BrokerContext(
+              config, credentials, disk, directory, handler, newMeterRegistry(listeners));
+      broker = new Broker(context, listeners);
       broker.startLayers();
       started.complete(broker);
       return broker;
@@ -106,7 +112,8 @@ public final class Broker implements AutoCloseable {
     }
   }
 
-  private Broker(BrokerContext context) throws IOException {
+  private Broker(BrokerContext context, List<Listener> listeners) throws IOException {
+    this.listeners = listeners;
     this.context = context;
     raft = new RaftLayer(context, this::address, this::brokersOf);
     cluster = new ClusterLayer(context, raft, this::transferLeadership);
@@ -134,8 +141,10 @@ public final class Broker implements AutoCloseable {
     raft.start();
     cluster.start();
     partitions.start();
-    startListener(BrokerConfig.HTTP_LISTEN);
-    startListener(BrokerConfig.KAFKA_LISTEN);
+    var services = new BrokerServices(context, raft, cluster, partitions, api, monitor, advertised);
+    for (Listener listener : listeners) {
+      listenerAddresses.put(listener.setting(), listener.start(services));
+    }
     cluster.registrar.register(
         new BrokerEntry(
             context.self.id(),
@@ -150,17 +159,24 @@ public final class Broker implements AutoCloseable {
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
   }
 
-  private void startListener(ConfigKey<HostPort> setting) throws IOException {
-    if (context.config.get(setting) == null) {
-      return;
-    }
+  private static MeterRegistry newMeterRegistry(List<Listener> listeners) {
+    return listeners.stream()
+        .flatMap(listener -> listener.newMeterRegistry().stream())
+        .findFirst()
+        .orElseGet(SimpleMeterRegistry::new);
+  }
+
+  private static List<Listener> loadListeners(BrokerConfig config) {
+    return Stream.of(BrokerConfig.HTTP_LISTEN, BrokerConfig.KAFKA_LISTEN)
+        .filter(setting -> config.get(setting) != null)
+        .map(Broker::loadListener)
+        .toList();
+  }
+
+  private static Listener loadListener(ConfigKey<HostPort> setting) {
     for (Listener listener : ServiceLoader.load(Listener.class, Broker.class.getClassLoader())) {
       if (listener.setting().equals(setting)) {
-        listeners.add(listener);
-        var services =
-            new BrokerServices(context, raft, cluster, partitions, api, monitor, advertised);
-        listenerAddresses.put(setting, listener.start(services));
-        return;
+        return listener;
       }
     }
     throw new ConfigException(setting.name() + " is set, but its module is not on the class path");

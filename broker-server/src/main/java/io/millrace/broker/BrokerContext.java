@@ -1,7 +1,6 @@
 package io.millrace.broker;
 
-import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -35,8 +34,7 @@ final class BrokerContext {
   final BrokerExecutors executors;
   final EventLog events = new EventLog();
 
-  /** Forwards to exactly one registry: that of the HTTP listener, or else one in memory. */
-  final CompositeMeterRegistry meters = new CompositeMeterRegistry();
+  final MeterRegistry meters;
 
   /** A coarse timer for request deadlines. */
   final HashedWheelTimer timer;
@@ -61,16 +59,16 @@ final class BrokerContext {
       PeerCredentials credentials,
       Disk disk,
       DataDirectory directory,
-      FatalErrorHandler fatalErrorHandler)
+      FatalErrorHandler fatalErrorHandler,
+      MeterRegistry meters)
       throws IOException {
     this.config = config;
     this.credentials = credentials;
     this.disk = disk;
     this.directory = directory;
+    this.meters = meters;
     self = directory.identity();
-    if (config.get(BrokerConfig.HTTP_LISTEN) == null) {
-      meters.add(new SimpleMeterRegistry());
-    }
+
     disk.createDirectory(directory.topics());
     long lowBytes = config.get(BrokerConfig.DISK_LOW_BYTES);
     DiskSpace.Limits limits =

@@ -1,6 +1,6 @@
 package io.millrace.broker;
 
-import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
@@ -55,7 +55,7 @@ public final class BrokerServices {
   }
 
   /** Returns the registry for metrics. Their names start with {@code millrace.}. */
-  public CompositeMeterRegistry meters() {
+  public MeterRegistry meters() {
     return context.meters;
   }
 

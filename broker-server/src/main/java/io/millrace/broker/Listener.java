@@ -1,9 +1,11 @@
 package io.millrace.broker;
 
+import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.Optional;
 
 /**
  * An optional port of the broker, such as HTTP or the Kafka protocol. Implementations are in their
@@ -18,6 +20,14 @@ public interface Listener extends AutoCloseable {
   ConfigKey<HostPort> setting();
 
   /**
+   * Creates the broker's meter registry, if this listener exports metrics. It is called before the
+   * layers exist, so that no measurement is lost.
+   */
+  default Optional<MeterRegistry> newMeterRegistry() {
+    return Optional.empty();
+  }
+
+  /**
    * Starts serving. The broker's layers are running, but it may not have a quorum yet.
    *
    * @return the bound address
@@ -25,7 +35,7 @@ public interface Listener extends AutoCloseable {
    */
   InetSocketAddress start(BrokerServices broker) throws IOException;
 
-  /** Closes all connections and stops the listener's threads. Also called after a failed start. */
+  /** Closes all connections and stops the listener's threads. Also called if it never started. */
   @Override
   void close();
 }

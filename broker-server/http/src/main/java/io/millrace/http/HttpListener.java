@@ -1,5 +1,8 @@
 package io.millrace.http;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.prometheusmetrics.PrometheusConfig;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Listener;
 import io.millrace.broker.config.BrokerConfig;
@@ -15,10 +18,12 @@ import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /** Connects the HTTP routes to a broker. */
 public final class HttpListener implements Listener {
 
+  private PrometheusMeterRegistry registry;
   private PrometheusRoute metrics;
   private WebConsole console;
   private HttpServer server;
@@ -29,8 +34,14 @@ public final class HttpListener implements Listener {
   }
 
   @Override
+  public Optional<MeterRegistry> newMeterRegistry() {
+    registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+    return Optional.of(registry);
+  }
+
+  @Override
   public InetSocketAddress start(BrokerServices broker) throws IOException {
-    metrics = new PrometheusRoute(broker);
+    metrics = new PrometheusRoute(registry, broker.sampler());
     Map<String, Route> monitoring =
         Map.of(
             "/metrics", metrics,

@@ -12,7 +12,7 @@ import io.micrometer.core.instrument.binder.system.UptimeMetrics;
 import io.micrometer.core.instrument.config.MeterFilter;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
-import io.millrace.broker.BrokerServices;
+import io.millrace.broker.monitor.Sampler;
 import io.millrace.http.server.Request;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
@@ -22,34 +22,34 @@ import java.time.Duration;
 final class PrometheusRoute implements Route, AutoCloseable {
 
   private static final String CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
-  private static final String PREFIX = "millrace.";
 
-  private final PrometheusMeterRegistry prometheus =
-      new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+  /** Separate, because status requests read all meters of the broker and these are slow to read. */
+  private final PrometheusMeterRegistry jvm = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+
   private final JvmGcMetrics gc = new JvmGcMetrics();
-  private final BrokerServices broker;
+  private final PrometheusMeterRegistry broker;
+  private final Sampler sampler;
 
-  PrometheusRoute(BrokerServices broker) {
+  PrometheusRoute(PrometheusMeterRegistry broker, Sampler sampler) {
     this.broker = broker;
-    prometheus
-        .config()
+    this.sampler = sampler;
+    jvm.config()
         .meterFilter(
             new MeterFilter() {
               @Override
               public Meter.Id map(Meter.Id id) {
-                return id.getName().startsWith(PREFIX) ? id : id.withName(PREFIX + id.getName());
+                return id.withName("millrace." + id.getName());
               }
             });
-    broker.meters().add(prometheus);
-    gc.bindTo(prometheus);
-    new JvmMemoryMetrics().bindTo(prometheus);
-    new JvmThreadMetrics().bindTo(prometheus);
-    new FileDescriptorMetrics().bindTo(prometheus);
-    new UptimeMetrics().bindTo(prometheus);
+    gc.bindTo(jvm);
+    new JvmMemoryMetrics().bindTo(jvm);
+    new JvmThreadMetrics().bindTo(jvm);
+    new FileDescriptorMetrics().bindTo(jvm);
+    new UptimeMetrics().bindTo(jvm);
     FunctionCounter.builder(
             "process.cpu.seconds", ProcessHandle.current(), PrometheusRoute::cpuSeconds)
         .description("CPU time of the broker process")
-        .register(prometheus);
+        .register(jvm);
   }
 
   private static double cpuSeconds(ProcessHandle process) {
@@ -58,13 +58,13 @@ final class PrometheusRoute implements Route, AutoCloseable {
 
   @Override
   public synchronized Response handle(Request request) {
-    broker.sampler().sample();
-    return new Response(200, CONTENT_TYPE, prometheus.scrape().getBytes(UTF_8));
+    sampler.sample();
+    return new Response(200, CONTENT_TYPE, (broker.scrape() + jvm.scrape()).getBytes(UTF_8));
   }
 
   @Override
   public void close() {
     gc.close();
-    prometheus.close();
+    jvm.close();
   }
 }
