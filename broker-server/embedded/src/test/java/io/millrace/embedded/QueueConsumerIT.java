@@ -75,6 +75,8 @@ class QueueConsumerIT extends ConsumerGroupFixture {
   void prefetchIsExactAcrossLeaders() throws Exception {
     create(4, spec());
     var consumer = consumer(1);
+    consumer.wakeup();
+    assertThat(consumer.poll(HOUR)).isEmpty();
     assertThat(consumer.poll(MOMENT)).isEmpty();
     produce(0, 20, 20);
     for (int i = 0; i < 20; i++) {
@@ -247,13 +249,9 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     for (int i = 0; i < 4; i++) {
       send(ProducerRecord.of(topic, incompressible));
     }
-    var consumer = consumer(1);
-    for (int i = 0; i < 4; i++) {
-      poll(consumer, 1).get(0).reject("bad").join();
-      await().atMost(LONG).until(() -> counts().dead() == 0 || !partition().problem().isEmpty());
-    }
+    client.subscribeQueue(queueConfig().build(), record -> record.reject("bad"));
     awaitStuckDeadLetter();
-    assertThat(counts()).matches(counts -> counts.dead() + counts.deadLettered() == 4);
+    awaitCounts(counts -> counts.dead() + counts.deadLettered() == 4);
   }
 
   private void awaitStuckDeadLetter() {

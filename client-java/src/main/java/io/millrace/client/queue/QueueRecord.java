@@ -18,7 +18,7 @@ import java.util.concurrent.CompletableFuture;
  * <p>The methods are thread-safe and do not block; calls are sent in batches. A future completes on
  * the client's callback thread when a majority of replicas has stored the change. It fails with
  * {@link LeaseLostException} if the lease had ended, or with another {@link MillraceException}
- * after the request timeout. Failures are also logged.
+ * after the request timeout. Failed settlements are also logged.
  *
  * @param <K> the key type
  * @param <V> the value type

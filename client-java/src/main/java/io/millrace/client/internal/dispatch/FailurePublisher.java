@@ -112,7 +112,7 @@ public final class FailurePublisher {
   }
 
   /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
-  public static TopicSpec specLike(TopicDescription origin, String topic) {
+  private static TopicSpec specLike(TopicDescription origin, String topic) {
     TopicSpec.Builder spec =
         TopicSpec.builder(topic)
             .partitions(origin.partitions().size())

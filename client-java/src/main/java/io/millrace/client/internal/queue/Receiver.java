@@ -110,7 +110,9 @@ final class Receiver {
     for (Source source : inTurn) {
       while (credit > 0 && !source.backingOff && source.requests < (alone ? PIPELINE_DEPTH : 1)) {
         int records = alone || source.mayHaveRecords ? Math.min(credit, session.batchSize()) : 0;
-        credit -= send(source, records, alone || records == 0 ? WAIT_MILLIS : 0);
+        // After an error, a prompt response shows that the leader is back.
+        boolean longPoll = (alone || records == 0) && source.error == null;
+        credit -= send(source, records, longPoll ? WAIT_MILLIS : 0);
       }
     }
   }

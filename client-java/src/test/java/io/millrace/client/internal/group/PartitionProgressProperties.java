@@ -14,7 +14,7 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 
 /**
- * Checks that a new owner resumes exactly from the last commit, despite offset gaps, a paused key,
+ * Checks that a new owner resumes exactly from the last commit, despite offset gaps, a stuck key,
  * out-of-order processing, lost commit responses and crashes.
  */
 class PartitionProgressProperties {
