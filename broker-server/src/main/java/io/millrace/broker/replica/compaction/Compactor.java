@@ -14,6 +14,7 @@ import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
+import java.util.BitSet;
 
 /**
  * One pass of compaction, following Kafka's {@code LogCleaner}. It maps each key of the
@@ -27,6 +28,9 @@ final class Compactor {
 
   /** Bounds the index of a file, apart from chunks that end because of their log time. */
   private static final int MAX_CHUNKS = 1024;
+
+  /** Keeps the bit set of a pass well below the size of its offset map. */
+  private static final long MAX_RECORDS_PER_KEY = 32;
 
   /** A file is rewritten once a fifth of it lies below the log start offset. */
   private static final int DELETED_DIVISOR = 5;
@@ -51,6 +55,13 @@ final class Compactor {
   private final long dirtyOffset;
   private final long tombstoneHorizon;
   private final OffsetMap latest;
+
+  /**
+   * The dirty records that have a successor, relative to the dirty offset. Saves hashing them
+   * twice.
+   */
+  private final BitSet superseded = new BitSet();
+
   private long endOffset;
 
   /**
@@ -68,6 +79,10 @@ final class Compactor {
     tombstoneHorizon = Math.max(old.getTombstoneHorizon(), point.getTombstoneHorizon());
     startOffset = Math.max(old.getStartOffset(), Math.min(logStartOffset, endOffset));
     dirtyOffset = Math.max(old.getEndOffset(), startOffset);
+    // A backlog takes several passes, so that space is freed early and a restart repeats little.
+    long maxRecords = Math.max(limits.maxKeys(), 2 * old.getRecords());
+    maxRecords = Math.min(maxRecords, MAX_RECORDS_PER_KEY * limits.maxKeys());
+    endOffset = Math.min(endOffset, dirtyOffset + maxRecords);
     latest = new OffsetMap((int) Math.min(limits.maxKeys(), endOffset - dirtyOffset));
   }
 
@@ -86,12 +101,7 @@ final class Compactor {
 
   void run() throws IOException {
     log.sync(); // After power loss, the log must still reach the end of the file.
-    scanDirty(
-        (record, logTime) -> {
-          if (record.key() != null && !latest.put(record.key(), record.offset())) {
-            endOffset = record.offset();
-          }
-        });
+    scanDirty((record, logTime) -> addToMap(record));
     CompactedInfo bounds =
         CompactedInfo.newBuilder()
             .setStartOffset(startOffset)
@@ -113,14 +123,28 @@ final class Compactor {
     }
   }
 
+  private void addToMap(RecordCursor record) {
+    ByteBuffer key = record.key();
+    long previous = key == null ? -1 : latest.put(key, record.offset());
+    if (previous == OffsetMap.FULL) {
+      endOffset = record.offset();
+    } else if (previous >= 0) {
+      superseded.set((int) (previous - dirtyOffset));
+    }
+  }
+
   private boolean isRetained(RecordCursor record) {
     // The last record always stays, because some Kafka clients cannot advance over a trailing gap.
     // Records without a key predate the cleanup policy.
     if (record.offset() == endOffset - 1 || record.key() == null) {
       return true;
     }
-    boolean expired = record.isTombstone() && record.offset() < tombstoneHorizon;
-    return !expired && latest.get(record.key()) <= record.offset();
+    if (record.isTombstone() && record.offset() < tombstoneHorizon) {
+      return false;
+    }
+    return record.offset() < dirtyOffset
+        ? !latest.contains(record.key())
+        : !superseded.get((int) (record.offset() - dirtyOffset));
   }
 
   private void scanCompacted(RecordVisitor visitor) throws IOException {

@@ -17,6 +17,8 @@ final class OffsetMap {
   /** At most three quarters of the slots are used. */
   static final int BYTES_PER_KEY = SLOT_LONGS * Long.BYTES * 4 / 3;
 
+  static final long FULL = -2;
+
   private final MessageDigest sha256;
   private final long[] slots;
   private int freeKeys;
@@ -31,22 +33,22 @@ final class OffsetMap {
     }
   }
 
-  /** Returns false if the key is new and the map is full. */
-  boolean put(ByteBuffer key, long offset) {
+  /** Returns the key's previous offset, -1 if it is new, or {@link #FULL} if it was not added. */
+  long put(ByteBuffer key, long offset) {
     int slot = find(key);
-    if (slots[slot + 2] == 0) {
+    long previous = slots[slot + 2] - 1;
+    if (previous < 0) {
       if (freeKeys == 0) {
-        return false;
+        return FULL;
       }
       freeKeys--;
     }
     slots[slot + 2] = offset + 1;
-    return true;
+    return previous;
   }
 
-  /** Returns -1 if the key is absent. */
-  long get(ByteBuffer key) {
-    return slots[find(key) + 2] - 1;
+  boolean contains(ByteBuffer key) {
+    return slots[find(key) + 2] != 0;
   }
 
   /** Returns the key's slot, or a free slot that is prepared with its hash. */
