@@ -1,7 +1,5 @@
 package io.millrace.broker;
 
-import io.millrace.broker.queue.QueueMetrics;
-
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Meters;
@@ -12,6 +10,7 @@ import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.ReplicationMetrics;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.queue.QueueMetrics;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.repair.Scrubber;
 import java.util.function.BooleanSupplier;
@@ -55,7 +54,7 @@ final class MonitorLayer {
                 sampler, raft.metadataGroup, raft.replicas, cluster.leaders, raft.peers)
             ::sample);
     sampler.addSource(new QueueMetrics(sampler, meters, partitions.queues)::sample);
-trackTopics(raft.metadataGroup, partitions.environment.metrics());
+    trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
     registerMemory(partitions);
   }

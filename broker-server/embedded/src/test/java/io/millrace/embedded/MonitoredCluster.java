@@ -48,7 +48,8 @@ abstract class MonitoredCluster {
     }
     cluster =
         EmbeddedCluster.builder()
-            .http().setting("kafka.listen", "127.0.0.1:0")
+            .http()
+            .setting("kafka.listen", "127.0.0.1:0")
             .disks(disks::get)
             .setting("raft.election.timeout.millis", 2000)
             .start();

@@ -1,32 +1,31 @@
 package io.millrace.embedded;
 
-import java.util.concurrent.Callable;
-import io.millrace.client.admin.QueueSpec;
-import org.apache.kafka.common.serialization.StringDeserializer;
-import io.millrace.client.queue.QueueConsumerConfig;
-import io.millrace.broker.config.BrokerConfig;
-import java.util.ArrayList;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
-
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.metrics.ClientMetrics;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.TopicPartition;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.DoubleStream;
-import io.millrace.client.queue.QueueRecord;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.serialization.StringDeserializer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -130,53 +129,70 @@ class MonitoringIT extends MonitoredCluster {
     awaitSum("produced_records_total", "orders", 5);
   }
 
-  @Test void seriesFollowQueues() throws IOException {
-createTopic("jobs", 1);
-client.admin().queues().create(QueueSpec.of("workers", "jobs")).join();
-produce("jobs", 4);
-awaitSum("queue_records", "ready", 4);
-try (var consumer = client.queueConsumer(QueueConsumerConfig.builder("workers").prefetch(10).build())) {
-List<QueueRecord<byte[], byte[]>> jobs = new ArrayList<>();
-Callable<Integer> received = () -> { jobs.addAll(consumer.poll(Duration.ofMillis(100))); return jobs.size(); };
-await().forever().until(received, count -> count == 4);
-jobs.get(0).ack().join();
-jobs.get(1).reject("invalid").join();
-jobs.get(2).retry(Duration.ZERO).join();
-await().forever().until(received, count -> count == 5);
+  @Test
+  void seriesFollowQueues() throws IOException {
+    createTopic("jobs", 1);
+    client.admin().queues().create(QueueSpec.of("workers", "jobs")).join();
+    produce("jobs", 4);
+    awaitSum("queue_records", "ready", 4);
+    try (var consumer =
+        client.queueConsumer(QueueConsumerConfig.builder("workers").prefetch(10).build())) {
+      List<QueueRecord<byte[], byte[]>> jobs = new ArrayList<>();
+      Callable<Integer> received =
+          () -> {
+            jobs.addAll(consumer.poll(Duration.ofMillis(100)));
+            return jobs.size();
+          };
+      await().forever().until(received, count -> count == 4);
+      jobs.get(0).ack().join();
+      jobs.get(1).reject("invalid").join();
+      jobs.get(2).retry(Duration.ZERO).join();
+      await().forever().until(received, count -> count == 5);
 
-awaitSum("queue_records", "in_flight", 2);
-awaitSum("queue_records", "workers", 2);
-awaitSum("queue_acks_total", "workers", 1);
-awaitSum("queue_redeliveries_total", "workers", 1);
-awaitSum("queue_dead_letters_total", "workers", 1);
-eventually(() -> assertThat(values("queue_oldest_age_seconds", "").sum()).isPositive());
-assertDocumented();
-}
-client.admin().queues().delete("workers").join();
-eventually(() -> assertThat(values("queue_", "")).isEmpty());
-awaitEvent("Created queue workers on topic jobs");
-awaitEvent("Deleted queue workers on topic jobs");
-}
+      awaitSum("queue_records", "in_flight", 2);
+      awaitSum("queue_records", "workers", 2);
+      awaitSum("queue_acks_total", "workers", 1);
+      awaitSum("queue_redeliveries_total", "workers", 1);
+      awaitSum("queue_dead_letters_total", "workers", 1);
+      eventually(() -> assertThat(values("queue_oldest_age_seconds", "").sum()).isPositive());
+      assertDocumented();
+    }
+    client.admin().queues().delete("workers").join();
+    eventually(() -> assertThat(values("queue_", "")).isEmpty());
+    awaitEvent("Created queue workers on topic jobs");
+    awaitEvent("Deleted queue workers on topic jobs");
+  }
 
-@Test void coversKafkaClients() {
-createTopic("views", 1);
-produce("views", 5);
-int port = cluster.broker(1).address(BrokerConfig.KAFKA_LISTEN).getPort();
-Map<String, Object> config = Map.of("bootstrap.servers", "127.0.0.1:" + port, "group.id", "legacy", "auto.offset.reset", "earliest", "max.poll.records", 1);
-try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-consumer.subscribe(List.of("views"));
-eventually(() -> assertThat(consumer.poll(Duration.ofSeconds(1))).isNotEmpty());
-consumer.commitSync();
-awaitSum("group_members", "legacy", 1);
-awaitSum("group_lag_records", "legacy", 4);
-}
-awaitEvent("Member .* joined group legacy");
-awaitEvent("Member .* left group legacy");
-assertThat(values("fetched_records_total", "views").sum()).isGreaterThanOrEqualTo(5);
-assertThat(values("request_duration_seconds_count", "kafka").sum()).isPositive();
-}
+  @Test
+  void coversKafkaClients() {
+    createTopic("views", 1);
+    produce("views", 5);
+    int port = cluster.broker(1).address(BrokerConfig.KAFKA_LISTEN).getPort();
+    Map<String, Object> config =
+        Map.of(
+            "bootstrap.servers",
+            "127.0.0.1:" + port,
+            "group.id",
+            "legacy",
+            "auto.offset.reset",
+            "earliest",
+            "max.poll.records",
+            1);
+    try (var consumer =
+        new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+      consumer.subscribe(List.of("views"));
+      eventually(() -> assertThat(consumer.poll(Duration.ofSeconds(1))).isNotEmpty());
+      consumer.commitSync();
+      awaitSum("group_members", "legacy", 1);
+      awaitSum("group_lag_records", "legacy", 4);
+    }
+    awaitEvent("Member .* joined group legacy");
+    awaitEvent("Member .* left group legacy");
+    assertThat(values("fetched_records_total", "views").sum()).isGreaterThanOrEqualTo(5);
+    assertThat(values("request_duration_seconds_count", "kafka").sum()).isPositive();
+  }
 
-private void assertDocumented() throws IOException {
+  private void assertDocumented() throws IOException {
     String reference = Files.readString(Path.of("../../docs/reference/metrics.md"));
     assertThat(
             lines()

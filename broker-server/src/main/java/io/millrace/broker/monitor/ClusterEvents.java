@@ -1,7 +1,5 @@
 package io.millrace.broker.monitor;
 
-import io.millrace.protocol.message.QueueInfo;
-
 import com.google.protobuf.Message;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -17,6 +15,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.EventLog.Kind;
 import io.millrace.broker.common.Meters;
+import io.millrace.protocol.message.QueueInfo;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -103,8 +102,8 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case UPDATE_GROUP -> groupChanged(command.getUpdateGroup().getGroup(), before, after);
       case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
       case CREATE_QUEUE -> reportQueues(after, before, "Created");
-case DELETE_QUEUE -> reportQueues(before, after, "Deleted");
-case SET_TARGETS -> reassigned(before, after);
+      case DELETE_QUEUE -> reportQueues(before, after, "Deleted");
+      case SET_TARGETS -> reassigned(before, after);
       case SET_DRAINING ->
           admin(
               "%s decommissioning broker %s",
@@ -129,7 +128,7 @@ case SET_TARGETS -> reassigned(before, after);
           name, topic.partitions().size(), topic.settings().getReplicas(), topic.id());
     } else if (topic == null) {
       admin("Deleted topic %s", name);
-reportQueues(before, after, "Deleted");
+      reportQueues(before, after, "Deleted");
     } else {
       admin("Changed topic %s: %s", name, differences(requested(old), requested(topic)));
     }
@@ -192,11 +191,14 @@ reportQueues(before, after, "Deleted");
   }
 
   private void reportQueues(MetadataState state, MetadataState except, String action) {
-for (QueueInfo queue : state.queues().values()) {
-if (!except.queues().containsKey(queue.getName())) { admin("%s queue %s on topic %s", action, queue.getName(), queue.getTopic()); }
-}}
+    for (QueueInfo queue : state.queues().values()) {
+      if (!except.queues().containsKey(queue.getName())) {
+        admin("%s queue %s on topic %s", action, queue.getName(), queue.getTopic());
+      }
+    }
+  }
 
-private void reassigned(MetadataState before, MetadataState after) {
+  private void reassigned(MetadataState before, MetadataState after) {
     for (RaftGroupId key : before.groupKeys()) {
       List<Integer> from = before.group(key).voterBrokers();
       List<Integer> to = after.group(key).voterBrokers();

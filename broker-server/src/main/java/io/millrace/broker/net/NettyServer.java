@@ -141,13 +141,15 @@ public final class NettyServer implements AutoCloseable {
    * Serves another protocol on its own port, and returns the bound address. Its connections share
    * the client event loops, memory budgets, connection limit and stall detection.
    */
-  public InetSocketAddress listen(InetSocketAddress address, boolean forwarded, OrderedProtocol protocol)
-      throws IOException {
-    return bind(address, forwarded, (channel, connection) -> addHandlers(channel, connection, protocol));
+  public InetSocketAddress listen(
+      InetSocketAddress address, boolean forwarded, OrderedProtocol protocol) throws IOException {
+    return bind(
+        address, forwarded, (channel, connection) -> addHandlers(channel, connection, protocol));
   }
 
   private InetSocketAddress bind(
-      InetSocketAddress address, boolean forwarded, BiConsumer<Channel, NettyConnection> handlers) throws IOException {
+      InetSocketAddress address, boolean forwarded, BiConsumer<Channel, NettyConnection> handlers)
+      throws IOException {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(acceptLoop, clientLoops)
@@ -160,7 +162,8 @@ public final class NettyServer implements AutoCloseable {
             .childOption(
                 ChannelOption.RECVBUF_ALLOCATOR,
                 new AdaptiveRecvByteBufAllocator(256, FIRST_READ_BYTES, MAX_READ_BYTES))
-            .childAttr(FORWARDED, forwarded).childHandler(new Initializer(handlers));
+            .childAttr(FORWARDED, forwarded)
+            .childHandler(new Initializer(handlers));
     ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
     if (!bound.isSuccess()) {
       throw new IOException(

@@ -70,8 +70,10 @@ public record ClusterFile(
     javaOptions = Objects.requireNonNullElse(javaOptions, List.of());
   }
 
-/** Returns {@code bootstrap.servers} for Kafka clients. */
-public String kafkaBootstrap() { return String.join(",", brokers.stream().map(Member::kafkaAddress).toList()); }
+  /** Returns {@code bootstrap.servers} for Kafka clients. */
+  public String kafkaBootstrap() {
+    return String.join(",", brokers.stream().map(Member::kafkaAddress).toList());
+  }
 
   /** Returns the ports that a broker occupies: its own, its HTTP port and its Kafka port. */
   public static List<Integer> portsOf(int brokerPort) {

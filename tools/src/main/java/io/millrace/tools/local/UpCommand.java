@@ -80,7 +80,7 @@ final class UpCommand implements Callable<Integer> {
     fields.put("clusterId", cluster.file().clusterId());
     fields.put("brokers", cluster.file().brokers().size());
     fields.put("bootstrap", String.join(",", cluster.file().addresses()));
-fields.put("kafka", cluster.file().kafkaBootstrap());
+    fields.put("kafka", cluster.file().kafkaBootstrap());
     fields.put("console", "http://" + cluster.file().brokers().get(0).httpAddress());
     fields.put("home", context.home().directory().toString());
     context.output().fields(fields);

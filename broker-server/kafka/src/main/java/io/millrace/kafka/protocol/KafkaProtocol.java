@@ -9,7 +9,6 @@ import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.net.OrderedProtocol;
-import io.millrace.http.server.Response;
 import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
 import java.util.Map;

@@ -1,8 +1,8 @@
 package io.millrace.kafka.protocol;
 
-import io.millrace.broker.config.HostPort;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.config.HostPort;
 import org.apache.kafka.common.protocol.ApiMessage;
 
 /**
@@ -15,9 +15,11 @@ import org.apache.kafka.common.protocol.ApiMessage;
 public record KafkaRequest<T extends ApiMessage>(
     T data, short version, String clientId, Connection connection) {
 
-/** Returns the address at which this client reaches a broker, or null if it has no Kafka port. */
-public HostPort addressOf(BrokerEntry broker) {
-  HostPort address = broker.kafkaAddress();
-  return address != null && connection.isForwarded() ? new HostPort("127.0.0.1", address.port()) : address;
-}
+  /** Returns the address at which this client reaches a broker, or null if it has no Kafka port. */
+  public HostPort addressOf(BrokerEntry broker) {
+    HostPort address = broker.kafkaAddress();
+    return address != null && connection.isForwarded()
+        ? new HostPort("127.0.0.1", address.port())
+        : address;
+  }
 }
