@@ -43,6 +43,7 @@ import org.apache.kafka.common.errors.InconsistentGroupProtocolException;
 import org.apache.kafka.common.errors.InvalidGroupIdException;
 import org.apache.kafka.common.errors.OffsetMetadataTooLarge;
 import org.apache.kafka.common.errors.UnknownMemberIdException;
+import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
@@ -118,7 +119,16 @@ class KafkaGroupsIT {
 
   @Test
   void staticMemberRestartsWithoutRebalanceAndFencesItsPredecessor() throws Exception {
-    try (var old = member(Map.of("group.instance.id", "a"))) {
+    // A heartbeat would notice the fencing first, and the client would then not send the commit.
+    Map<String, Object> withoutHeartbeats =
+        Map.of(
+            "group.instance.id",
+            "a",
+            "heartbeat.interval.ms",
+            200_000,
+            "session.timeout.ms",
+            600_000);
+    try (var old = member(withoutHeartbeats)) {
       int generation = old.groupMetadata().generationId();
       consumers.remove(old);
       var restarted = member(Map.of("group.instance.id", "a"));
@@ -260,6 +270,24 @@ class KafkaGroupsIT {
     closeConsumers();
     assertThatThrownBy(() -> member(Map.of("group.id", "a b")))
         .isInstanceOf(InvalidGroupIdException.class);
+  }
+
+  @Test
+  void newGroupProtocolIsReportedAsUnsupported() {
+    Map<String, Object> config =
+        Map.of(
+            "bootstrap.servers",
+            cluster.kafkaBootstrapServers(),
+            "group.id",
+            group,
+            "group.protocol",
+            "consumer");
+    try (var consumer =
+        new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+      consumer.subscribe(List.of("orders"));
+      assertThatThrownBy(() -> pollUntil(() -> !consumer.poll(Duration.ofMillis(10)).isEmpty()))
+          .isInstanceOf(UnsupportedVersionException.class);
+    }
   }
 
   private KafkaConsumer<String, String> consumer(Map<String, Object> settings) {
