@@ -43,7 +43,7 @@ public final class PooledDisruptor<T> extends Disruptor<T> {
     if (handlers.length != 1 || pump != null) {
       throw new IllegalArgumentException("A pooled disruptor supports exactly one handler");
     }
-    pump = new RingPump<>(getRingBuffer(), handlers[0], pool);
+    pump = new RingPump<>(getRingBuffer(), LogEventGuard.wrap(handlers[0]), pool);
     wakeup.pump = pump;
     return handleEventsWith(pump);
   }

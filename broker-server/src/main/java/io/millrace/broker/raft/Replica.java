@@ -170,7 +170,11 @@ public final class Replica implements RaftGroup {
             spec.groupId(),
             context.network(),
             context.requests(),
-            members::receivers,
+            // A peer can connect before the node has initialized its replicators.
+            () ->
+                node.getNodeState() == State.STATE_UNINITIALIZED
+                    ? new Configuration()
+                    : members.receivers(),
             members::setReplicators);
     NodeOptionsFactory.apply(options, context.settings());
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
