@@ -30,11 +30,13 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
   private final Random seeds;
   private final EmbeddedCluster cluster;
   private final List<String> addresses;
+  private final List<String> kafkaAddresses;
 
   SimulatedCluster(int brokers, long seed) throws IOException {
     seeds = new Random(seed);
-    int basePort = FreePorts.find(brokers);
-    addresses = IntStream.range(0, brokers).mapToObj(i -> "127.0.0.1:" + (basePort + i)).toList();
+    int basePort = FreePorts.find(2 * brokers);
+    addresses = loopback(basePort, brokers);
+    kafkaAddresses = loopback(basePort + brokers, brokers);
     var members = IntStream.range(0, brokers).mapToObj(i -> (i + 1) + "@" + addresses.get(i));
     var builder = EmbeddedCluster.builder();
     SETTINGS.forEach(builder::setting);
@@ -43,6 +45,7 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
             .brokers(brokers)
             .disks(this::disk)
             .perBrokerSetting("listen", id -> addresses.get(id - 1))
+            .perBrokerSetting("kafka.listen", id -> kafkaAddresses.get(id - 1))
             .setting("cluster.brokers", String.join(",", members.toList()))
             .setting("raft.election.timeout.millis", 1000)
             // Frequent checkpoints race with faults, and rare ones make restarts replay old state.
@@ -51,9 +54,18 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
             .start();
   }
 
+  private static List<String> loopback(int firstPort, int count) {
+    return IntStream.range(0, count).mapToObj(i -> "127.0.0.1:" + (firstPort + i)).toList();
+  }
+
   @Override
   public List<String> addresses() {
     return addresses;
+  }
+
+  @Override
+  public String kafkaBootstrap() {
+    return String.join(",", kafkaAddresses);
   }
 
   @Override

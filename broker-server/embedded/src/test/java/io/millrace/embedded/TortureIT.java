@@ -2,6 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Report;
 import io.millrace.tools.fault.torture.Step;
 import io.millrace.tools.fault.torture.Step.Then;
@@ -13,6 +14,7 @@ import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.Combinators;
 import net.jqwik.api.EdgeCasesMode;
+import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
@@ -44,6 +46,20 @@ class TortureIT {
   @Property(tries = 3, edgeCases = EdgeCasesMode.NONE)
   void fiveBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
     assertSurvives(5, schedule);
+  }
+
+  @Tag("faults")
+  @Example
+  void reportsUnexpectedExceptions() throws Exception {
+    var unsupported = new Step(Fault.PAUSE, 0, 1000, Then.RECOVER);
+    try (var cluster = new SimulatedCluster(3, 1)) {
+      Report report = Torture.run(cluster, List.of(unsupported).iterator(), 1, RECORDS_PER_SECOND);
+
+      assertThat(report.violations())
+          .singleElement()
+          .asString()
+          .contains("PAUSE needs broker processes", "SimulatedCluster.inject");
+    }
   }
 
   @Provide

@@ -13,6 +13,8 @@ import java.util.TreeSet;
 /** Creates and deletes topics, and checks that each definite outcome is final. */
 final class TopicWorkload implements TortureWorkload {
 
+  static final String PREFIX = "churn-";
+
   private static final int MAX_TOPICS = 2;
 
   private final Context context;
@@ -34,7 +36,7 @@ final class TopicWorkload implements TortureWorkload {
       check(topics.value());
     }
     if (toDelete.size() < MAX_TOPICS) {
-      create("churn-" + created++);
+      create(PREFIX + created++);
     } else {
       delete(toDelete.remove());
     }
@@ -74,7 +76,7 @@ final class TopicWorkload implements TortureWorkload {
     for (String topic : topics) {
       checker.check(!absent.contains(topic), Violation.PHANTOM, "topic %s exists", topic);
       // Retries failed deletions, so that topics do not pile up.
-      if (topic.startsWith("churn-") && !toDelete.contains(topic)) {
+      if (topic.startsWith(PREFIX) && !toDelete.contains(topic)) {
         toDelete.add(topic);
       }
     }

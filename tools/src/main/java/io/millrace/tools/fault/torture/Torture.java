@@ -13,6 +13,8 @@ import io.millrace.tools.fault.Violation;
 import io.millrace.tools.local.ClusterProbe;
 import io.millrace.tools.partition.ReplicaVerifier;
 import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -71,19 +73,22 @@ public final class Torture {
   }
 
   /**
-   * Tests a new, running cluster of at least three brokers.
+   * Tests a new, running cluster of at least three brokers. An exception during the run is reported
+   * as a violation, so that the history is kept.
    *
    * @param seed seeds the choices of the workloads
    * @param rate records per second for the main topic
    */
   public static Report run(TestCluster cluster, Iterator<Step> schedule, long seed, double rate)
-      throws IOException, InterruptedException {
+      throws InterruptedException {
     var torture = new Torture(cluster);
     try {
       torture.startWorkloads(new Random(seed), rate);
       torture.apply(schedule);
     } catch (CommandException | MillraceException e) {
       torture.checker.report(Violation.UNAVAILABLE, e.getMessage());
+    } catch (IOException | RuntimeException e) {
+      torture.reportUnexpected(e);
     } finally {
       torture.close();
     }
@@ -109,6 +114,9 @@ public final class Torture {
           factory.create(
               new TortureWorkload.Context(connect(), history, checker, random, brokers, rate));
       workloads.add(workload);
+    }
+    // Setup is much faster on a cluster that is not busy yet.
+    for (TortureWorkload workload : workloads) {
       threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
     }
   }
@@ -197,12 +205,9 @@ public final class Torture {
   private List<String> compareReplicas() throws InterruptedException {
     var problems = new ArrayList<String>();
     try {
-      for (String topic :
-          List.of(
-              RecordWorkload.TOPIC,
-              QueueWorkload.TOPIC,
-              RetentionWorkload.TOPIC,
-              CompactionWorkload.TOPIC)) {
+      var topics = new ArrayList<>(Calls.await(client.admin().listTopics(), RECOVERY_TIMEOUT));
+      topics.removeIf(topic -> topic.startsWith(TopicWorkload.PREFIX));
+      for (String topic : topics) {
         var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
         for (var partition :
             Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
@@ -221,9 +226,21 @@ public final class Torture {
     return problems;
   }
 
+  private void reportUnexpected(Exception e) {
+    var trace = new StringWriter();
+    e.printStackTrace(new PrintWriter(trace));
+    checker.report(Violation.UNAVAILABLE, "unexpected " + trace);
+  }
+
   private void close() {
     stopped.countDown();
-    workloads.forEach(TortureWorkload::close);
+    for (TortureWorkload workload : workloads) {
+      try {
+        workload.close();
+      } catch (RuntimeException e) {
+        reportUnexpected(e);
+      }
+    }
     clients.forEach(each -> each.close(Duration.ZERO));
   }
 }
