@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.inspect.DeadLetterTopics;
@@ -148,6 +149,30 @@ class ConsoleIT {
     assertThat(page.at("/records/0/key/text").asText()).isEqualTo("k" + first);
     assertThat(page.path("older").asText()).isEqualTo(older);
     assertThat(page.path("newer").asText()).isEqualTo(newer);
+  }
+
+  @Test
+  void pagesAcrossTheGapsOfACompactedTopic() throws IOException {
+    TopicSpec spec =
+        TopicSpec.builder("prices")
+            .partitions(1)
+            .replicas(1)
+            .cleanupPolicy(CleanupPolicy.COMPACT)
+            .maxCompactionLag(Duration.ofSeconds(1))
+            .build();
+    client.admin().createTopic(spec).join();
+    try (var producer = client.producer(Serdes.string(), Serdes.string())) {
+      IntStream.range(0, 2500)
+          .forEach(i -> producer.send(ProducerRecord.of("prices", "k" + i / 100, "v")));
+    }
+    String endpoint = "records?topic=prices&partition=0&offset=";
+    await().atMost(TIMEOUT).until(() -> api(cluster, endpoint + 2400).get("records").size() == 1);
+
+    JsonNode latest = api(cluster, endpoint);
+    assertThat(latest.get("records")).hasSize(10);
+    assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k15");
+    JsonNode older = api(cluster, endpoint + latest.get("older"));
+    assertThat(older.at("/records/0/key/text").asText()).isEqualTo("k5");
   }
 
   @Test

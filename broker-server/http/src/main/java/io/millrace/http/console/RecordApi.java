@@ -2,6 +2,7 @@ package io.millrace.http.console;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
@@ -78,11 +79,33 @@ final class RecordApi {
   Page page(TopicPartition partition, long offset) throws InterruptedException {
     long start = lookUp(List.of(partition), OffsetSpec.earliest()).get(partition).offset();
     long end = lookUp(List.of(partition), OffsetSpec.latest()).get(partition).offset();
-    long from = Math.max(start, offset < end ? offset : end - PAGE_RECORDS);
+    long from = offset < end ? Math.max(start, offset) : pageBefore(partition, start, end);
     List<Row> rows = read(partition, from, end);
     long next = rows.size() < PAGE_RECORDS ? end : rows.get(rows.size() - 1).offset() + 1;
-    Long older = from > start ? Math.max(start, from - PAGE_RECORDS) : null;
+    Long older = from > start ? pageBefore(partition, start, from) : null;
     return new Page(rows, start, end, older, next < end ? next : null);
+  }
+
+  /** Returns the offset of the last full page before {@code end}, or else {@code start}. */
+  private long pageBefore(TopicPartition partition, long start, long end)
+      throws InterruptedException {
+    long high = Math.max(start, end - PAGE_RECORDS);
+    CleanupPolicy policy = Calls.await(admin.describeTopic(partition.topic())).cleanupPolicy();
+    if (policy == CleanupPolicy.DELETE) {
+      return high;
+    }
+    // Compaction leaves gaps and a log cannot be read backwards, so this is a binary search.
+    long low = start;
+    while (low < high) {
+      long middle = (low + high + 1) / 2;
+      List<Row> rows = read(partition, middle, end);
+      if (rows.size() == PAGE_RECORDS) {
+        low = rows.get(0).offset();
+      } else {
+        high = middle - 1;
+      }
+    }
+    return low;
   }
 
   private List<Row> read(TopicPartition partition, long from, long end)

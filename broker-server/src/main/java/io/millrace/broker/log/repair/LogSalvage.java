@@ -137,7 +137,9 @@ public final class LogSalvage {
   private List<Path> quarantine(List<SegmentName> segments, String reason) throws IOException {
     List<Path> files = segments.stream().map(name -> name.log(directory)).toList();
     List<Path> moved = new Quarantine(disk, directory).moveInReverse(files);
-    LOG.warn("Quarantined {}: {}", moved, reason);
+    if (!moved.isEmpty()) {
+      LOG.warn("Quarantined {}: {}", moved, reason);
+    }
     deleteIndexes();
     return moved;
   }
