@@ -61,7 +61,8 @@ final class NodeOptionsFactory {
     options.setEnableBoltReconnect(false);
     options.setRpcConnectTimeoutMs(300);
     options.setRpcDefaultTimeout(5000);
-    options.setRpcInstallSnapshotTimeout(300_000);
+    // The request carries no data. If it is lost, the follower gets no entries until it times out.
+    options.setRpcInstallSnapshotTimeout(options.getRpcDefaultTimeout());
     options.setMetricRegistry(null);
     // Never block the caller. Admission control keeps the ring buffer from filling.
     options.setApplyTaskMode(ApplyTaskMode.NonBlocking);

@@ -97,6 +97,15 @@ class NodeOptionsFactoryTest {
     assertThat(options.getRaftOptions().isSyncMeta()).isTrue();
   }
 
+  /** JRaft's default is five minutes, during which the follower receives only heartbeats. */
+  @Test
+  void retriesALostInstallSnapshotAsSoonAsOtherRequests() {
+    JRaftRuntime.ensureStarted();
+    GroupNodeOptions options = new GroupNodeOptions("g", null, null, Configuration::new, r -> {});
+    NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
+    assertThat(options.getRpcInstallSnapshotTimeout()).isEqualTo(options.getRpcDefaultTimeout());
+  }
+
   private static Set<String> setters(Class<?> type) {
     Set<String> names = new TreeSet<>();
     Stream.of(type.getDeclaredMethods())
