@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.zip.CRC32C;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.message.AlterConfigsRequestData;
 import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResource;
 import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
@@ -30,13 +31,20 @@ import org.apache.kafka.common.message.FetchRequestData.FetchTopic;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.InitProducerIdResponseData;
+import org.apache.kafka.common.message.JoinGroupRequestData;
+import org.apache.kafka.common.message.JoinGroupResponseData;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.message.MetadataResponseData;
+import org.apache.kafka.common.message.OffsetCommitRequestData;
+import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitRequestPartition;
+import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitRequestTopic;
+import org.apache.kafka.common.message.OffsetCommitResponseData;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
 import org.apache.kafka.common.message.ProduceResponseData;
+import org.apache.kafka.common.message.SyncGroupRequestData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.Errors;
@@ -238,6 +246,55 @@ class KafkaWireIT {
     socket.close();
     socket = new Socket("127.0.0.1", forwardedPort);
     assertThat(advertisedHost()).isEqualTo("127.0.0.1");
+  }
+
+  @Test
+  void commitOnAnAbandonedConnectionIsRejected() throws IOException {
+    createTopic();
+    JoinGroupResponseData member = joinGroup();
+    assertThat(commit(member)).isEqualTo(Errors.NONE);
+    try (Socket abandoned = socket) {
+      connect();
+      assertThat(commit(member)).isEqualTo(Errors.NONE);
+      socket.close();
+      socket = abandoned;
+      assertThat(commit(member)).isEqualTo(Errors.COORDINATOR_NOT_AVAILABLE);
+    }
+  }
+
+  private JoinGroupResponseData joinGroup() throws IOException {
+    var join =
+        new JoinGroupRequestData()
+            .setGroupId(topic)
+            .setProtocolType("test")
+            .setSessionTimeoutMs(120_000);
+    join.protocols().add(new JoinGroupRequestData.JoinGroupRequestProtocol().setName("test"));
+    JoinGroupResponseData member;
+    do {
+      send(join, 0);
+      member = (JoinGroupResponseData) receive();
+    } while (Errors.forCode(member.errorCode()).exception() instanceof RetriableException);
+    send(
+        new SyncGroupRequestData()
+            .setGroupId(topic)
+            .setMemberId(member.memberId())
+            .setGenerationId(member.generationId()),
+        0);
+    receive();
+    return member;
+  }
+
+  private Errors commit(JoinGroupResponseData member) throws IOException {
+    var request =
+        new OffsetCommitRequestData()
+            .setGroupId(topic)
+            .setMemberId(member.memberId())
+            .setGenerationIdOrMemberEpoch(member.generationId());
+    var partitions = List.of(new OffsetCommitRequestPartition());
+    request.topics().add(new OffsetCommitRequestTopic().setName(topic).setPartitions(partitions));
+    send(request, 2);
+    var response = (OffsetCommitResponseData) receive();
+    return Errors.forCode(response.topics().get(0).partitions().get(0).errorCode());
   }
 
   private String advertisedHost() throws IOException {

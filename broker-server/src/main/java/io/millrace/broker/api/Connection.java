@@ -9,6 +9,9 @@ public interface Connection {
   /** Returns the remote address, for messages. */
   String remote();
 
+  /** Returns a positive number that is higher for connections opened later. Thread-safe. */
+  long id();
+
   /** Returns whether the connection arrived at an address for port forwards. */
   boolean isForwarded();
 

@@ -15,6 +15,7 @@ import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * An accepted connection: its handshake state, backpressure and timeouts.
@@ -40,6 +41,9 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   private static final int LAST_RESPONSE_MILLIS = 5_000;
 
+  private static final AtomicLong LAST_ID = new AtomicLong();
+
+  private final long id = LAST_ID.incrementAndGet();
   private final Channel channel;
   private final NetworkConfig config;
   private final NetworkMetrics metrics;
@@ -81,6 +85,11 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     this.remote = String.valueOf(channel.remoteAddress()).replaceFirst("^/", "");
     this.writer = new ResponseWriter(channel, outBudget, metrics, this);
     channel.closeFuture().addListener(closed -> runCloseActions());
+  }
+
+  @Override
+  public long id() {
+    return id;
   }
 
   @Override

@@ -15,6 +15,11 @@ final class FakeConnection implements Connection {
   PeerTranscript challenge;
 
   @Override
+  public long id() {
+    return 1;
+  }
+
+  @Override
   public void throttle(int millis) {}
 
   @Override

@@ -330,10 +330,15 @@ final class ClassicGroup {
    * starts, so that they can save their progress before they rejoin. Others may commit only to an
    * empty group.
    */
-  void checkCommit(String id, String instance, int memberGeneration) {
+  void checkCommit(String id, String instance, int memberGeneration, long connectionId) {
     if (memberGeneration >= 0 || state != EMPTY) {
-      touch(id, instance, memberGeneration);
+      ClassicMember member = touch(id, instance, memberGeneration);
       rejectIn(COMPLETING_REBALANCE);
+      // A client reconnects after a timeout, but its old connection may still hold older commits.
+      if (connectionId < member.commitConnectionId) {
+        throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
+      }
+      member.commitConnectionId = connectionId;
     }
   }
 

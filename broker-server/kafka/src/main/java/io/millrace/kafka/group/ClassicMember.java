@@ -15,6 +15,9 @@ final class ClassicMember {
   ClassicMemberImage image;
   long lastSeenMillis;
 
+  /** The id of the newest connection on which the member has committed offsets. */
+  long commitConnectionId;
+
   /** The response to a waiting JoinGroup, or null. */
   CompletableFuture<JoinGroupResponseData> join;
 

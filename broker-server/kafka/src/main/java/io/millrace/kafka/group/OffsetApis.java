@@ -65,7 +65,10 @@ record OffsetApis(KafkaCoordinator coordinator) {
     OffsetCommitRequestData data = request.data();
     var group = coordinator.acquire(data.groupId(), Errors.UNKNOWN_MEMBER_ID);
     group.membership.checkCommit(
-        data.memberId(), data.groupInstanceId(), data.generationIdOrMemberEpoch());
+        data.memberId(),
+        data.groupInstanceId(),
+        data.generationIdOrMemberEpoch(),
+        request.connection().id());
     var response = new OffsetCommitResponseData();
     Writes writes = new Writes();
     for (var topic : data.topics()) {

@@ -17,7 +17,8 @@ public final class ApiTable {
 
   /**
    * Handles one API. It runs on the connection's event loop and must not block. As in Kafka, the
-   * connection's next request waits for the response. Only Produce and OffsetCommit are pipelined.
+   * connection's next request waits for the response. Only Produce, OffsetCommit and Heartbeat are
+   * pipelined.
    *
    * @param <T> the generated class of the request body
    */

@@ -40,8 +40,12 @@ public final class KafkaProtocol implements OrderedProtocol {
   /** Each connection may exceed the budget with one request up to this size. */
   private static final int SMALL_REQUEST_BYTES = 64 * 1024;
 
-  /** These requests wait for an fsync, and their handlers keep them in order. */
-  private static final Set<ApiKeys> PIPELINED = Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT);
+  /**
+   * Writes wait for an fsync, and their handlers keep them in order. Heartbeats share a connection
+   * with offset commits, and would otherwise stall their pipeline.
+   */
+  private static final Set<ApiKeys> PIPELINED =
+      Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT, ApiKeys.HEARTBEAT);
 
   private final ApiTable apis;
   private final ByteBudget budget;

@@ -117,7 +117,7 @@ class ClassicGroupProperties {
         .isEqualTo(Errors.UNKNOWN_MEMBER_ID);
     assertThat(join(group, "test", valid.clone().addProtocols(huge)))
         .isEqualTo(Errors.GROUP_MAX_SIZE_REACHED);
-    assertThat(catchThrowable(() -> group.checkCommit("", null, -1)))
+    assertThat(catchThrowable(() -> group.checkCommit("", null, -1, 1)))
         .isInstanceOf(UnknownMemberIdException.class);
     for (int i = 1; i < ClassicGroup.MAX_MEMBERS; i++) {
       assertThat(join(group, "test", valid)).isEqualTo(Errors.NONE);

@@ -167,7 +167,7 @@ final class GroupSimulation implements ClassicGroup.Environment {
 
     Errors commit() {
       try {
-        group.checkCommit(id, instance, Math.max(0, generation));
+        group.checkCommit(id, instance, Math.max(0, generation), 1);
       } catch (ApiException e) {
         return Errors.forException(e);
       }
