@@ -62,6 +62,21 @@ class TortureIT {
     }
   }
 
+  /**
+   * Retention overtakes broker 2, and a full disk prolongs its resync. The leader keeps sending
+   * InstallSnapshot, and the partition drops one request without breaking the connection.
+   */
+  @Tag("faults")
+  @Example
+  void followerCatchesUpAfterALostInstallSnapshot() throws Exception {
+    assertSurvives(
+        3,
+        List.of(
+            new Step(Fault.KILL, 1, 15_000, Then.HEAL),
+            new Step(Fault.FULL_DISK, 1, 6000, Then.OVERLAP),
+            new Step(Fault.PARTITION, 1, 1500, Then.RECOVER)));
+  }
+
   @Provide
   Arbitrary<List<Step>> everyFault() {
     return steps(3).list().uniqueElements(Step::fault).ofSize(SimulatedCluster.FAULTS.size());
