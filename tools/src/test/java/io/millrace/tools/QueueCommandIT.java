@@ -3,6 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.tools.cli.ExitCodes;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -21,6 +22,12 @@ class QueueCommandIT {
 
   private static String fail(String command) {
     return cluster.fail(command.split(" "));
+  }
+
+  private static String usageError(String command) {
+    TestTerminal.Finished finished = cluster.run(command.split(" "));
+    assertThat(finished.exitCode()).as(finished.err()).isEqualTo(ExitCodes.USAGE);
+    return finished.err();
   }
 
   private static void produce(String lines, String arguments) {
@@ -51,7 +58,10 @@ class QueueCommandIT {
   void createsConsumesPurgesAndDeletesAQueue() {
     run("topic create jobs --partitions 1");
     assertThat(fail("queue create work --topic jobs --filter a*")).contains("INVALID_FILTER");
+    assertThat(usageError("queue create work --topic jobs --lease 0s")).contains("100 ms");
     run("queue create work --topic jobs");
+    assertThat(usageError("consume jobs --queue work --from earliest --timeout 1s"))
+        .contains("--from");
     produce("later\n", "jobs --delay 1h");
     produce("a\nb\n", "jobs");
     produce("urgent\n", "jobs --priority high");

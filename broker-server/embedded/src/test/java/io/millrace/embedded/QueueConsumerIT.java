@@ -226,6 +226,8 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     send(ProducerRecord.of(topic, new byte[size]));
     poll(consumer(1), 1).get(0).reject("bad").join();
     awaitStuckDeadLetter();
+    assertThatThrownBy(() -> queues().skip(group, 0, 0).join())
+        .hasMessageContaining("waiting for the dead-letter topic");
 
     client.admin().createTopic(TopicSpec.of(deadLetterTopic(), 1, 3)).join();
     awaitCounts(counts -> counts.deadLettered() == 1 && counts.dead() == 0);

@@ -427,6 +427,10 @@ final class Dispatcher {
     }
   }
 
+  /**
+   * Restarts the dispatcher, even after a bug. It works on a private copy of the state, which the
+   * restart discards. Halting would let one record stop each broker that becomes the leader.
+   */
   private void failed(RuntimeException e) {
     if (e instanceof UncheckedIOException) {
       LOG.warn("Restarting {}: {}", this, e.getCause().getMessage());

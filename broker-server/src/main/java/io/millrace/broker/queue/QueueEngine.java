@@ -379,9 +379,14 @@ final class QueueEngine implements AutoCloseable {
   /** Dead-letters a failed record, or makes it ready with its attempts reset. */
   void resolve(long offset, boolean skip) {
     Delivery delivery = state.delivery(offset);
-    if (delivery == null
-        || delivery.getPhase() == Phase.LEASED
-        || delivery.getPhase() == Phase.DEAD) {
+    if (dead.contains(offset)) {
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
+          "offset %d is waiting for the dead-letter topic; see `queue describe %s`",
+          offset,
+          queue.getName());
+    }
+    if (delivery == null || delivery.getPhase() == Phase.LEASED) {
       throw new RequestRejectedException(
           ErrorCode.REJECTED,
           "offset %d neither blocks its key nor waits for a retry; see `queue describe %s`",

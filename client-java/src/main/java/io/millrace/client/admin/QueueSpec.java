@@ -40,7 +40,7 @@ public record QueueSpec(
   public QueueSpec {
     Checks.groupName(name);
     Checks.topicName(topic);
-    Checks.millis("lease", lease, 1);
+    Checks.millis("lease", lease, 100);
     Checks.atLeast("maxAttempts", maxAttempts, 1);
     filters = List.copyOf(filters);
   }

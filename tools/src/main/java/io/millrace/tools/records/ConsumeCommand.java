@@ -58,8 +58,8 @@ public final class ConsumeCommand implements Callable<Integer> {
       paramLabel = "START",
       description =
           "earliest, latest, an offset, a time (2026-01-31T08:00:00Z), a date (2026-01-31) or"
-              + " @EPOCH_MILLIS. Times without a zone are local. Default: ${DEFAULT-VALUE}")
-  private String from = "earliest";
+              + " @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
+  private String from;
 
   @Option(names = "--partition", paramLabel = "N", description = "Partition to read (repeatable).")
   private Set<Integer> partitions = Set.of();
@@ -111,7 +111,7 @@ public final class ConsumeCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--max", max, 1L);
-    StartPoint start = StartPoint.parse(from, ZoneId.systemDefault());
+    StartPoint start = StartPoint.parse(from == null ? "earliest" : from, ZoneId.systemDefault());
     if (format == null) {
       format = context.output().format() == Output.Format.json ? "json" : "value";
     }
@@ -137,7 +137,7 @@ public final class ConsumeCommand implements Callable<Integer> {
   }
 
   private void consumeQueue(PrintingHandler handler) throws InterruptedException {
-    if (!partitions.isEmpty() || !from.equalsIgnoreCase("earliest")) {
+    if (!partitions.isEmpty() || from != null) {
       throw new UsageException("--queue cannot be used with --partition or --from");
     }
     try (MillraceClient client = connect.connect(context)) {
