@@ -16,7 +16,9 @@ import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.CreateTopicsOptions;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.common.TopicCollection;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.config.ConfigResource;
@@ -25,6 +27,7 @@ import org.apache.kafka.common.errors.InvalidPartitionsException;
 import org.apache.kafka.common.errors.InvalidReplicaAssignmentException;
 import org.apache.kafka.common.errors.InvalidReplicationFactorException;
 import org.apache.kafka.common.errors.InvalidTopicException;
+import org.apache.kafka.common.errors.PolicyViolationException;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
@@ -109,6 +112,19 @@ class KafkaAdminIT {
   }
 
   @Test
+  void roundsShortSegmentTimeUp() throws Exception {
+    create(topic("short").configs(Map.of("segment.ms", "100"))).get();
+    assertThat(overrides("short")).containsEntry("segment.ms", "1000");
+  }
+
+  @Test
+  void rejectsDeletingRecordsOfCompactedTopic() throws Exception {
+    create(topic("table").configs(Map.of("cleanup.policy", "compact"))).get();
+    var all = Map.of(new TopicPartition("table", 0), RecordsToDelete.beforeOffset(-1));
+    assertFails(admin.deleteRecords(all).all(), PolicyViolationException.class);
+  }
+
+  @Test
   void altersConfigs() throws Exception {
     create(topic("altered")).get();
     assertThat(overrides("altered")).isEmpty();
@@ -121,12 +137,29 @@ class KafkaAdminIT {
     assertThat(overrides("altered"))
         .isEqualTo(
             Map.of(
-                "cleanup.policy", "compact,delete", "retention.ms", "50000", "segment.ms", "5000"));
+                "cleanup.policy",
+                "compact,delete",
+                "retention.ms",
+                "50000",
+                "segment.ms",
+                "5000",
+                "segment.bytes",
+                "16777216"));
 
     alter(OpType.SUBTRACT, "cleanup.policy", "delete").get();
     alter(OpType.DELETE, "segment.ms", null).get();
+    alter(OpType.SET, "min.cleanable.dirty.ratio", "0").get();
     assertThat(overrides("altered"))
-        .isEqualTo(Map.of("cleanup.policy", "compact", "segment.ms", "86400000"));
+        .isEqualTo(
+            Map.of(
+                "cleanup.policy",
+                "compact",
+                "segment.ms",
+                "86400000",
+                "segment.bytes",
+                "16777216",
+                "min.cleanable.dirty.ratio",
+                "0.0"));
   }
 
   @ParameterizedTest
@@ -137,6 +170,7 @@ class KafkaAdminIT {
     "min.insync.replicas, 2",
     "remote.storage.enable, true",
     "cleanup.policy, shred",
+    "min.cleanable.dirty.ratio, 1.5",
     "retention.ms, 0",
     "retention.ms, soon",
     "segment.bytes, 17",

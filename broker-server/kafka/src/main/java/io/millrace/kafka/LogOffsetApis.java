@@ -123,15 +123,23 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
         writes.start(
             partitions.topicId(topic.name()),
             item.partitionIndex(),
-            (partition, done) -> delete(partition, item.offset(), done),
+            (partition, done) -> delete(topic.name(), partition, item.offset(), done),
             error -> deletion(ErrorCode.of(error.getCode()), -1));
       }
     }
     return writes.results().thenApply(results -> toResponse(request.data(), results.iterator()));
   }
 
-  private static void delete(
-      Partition partition, long offset, Consumer<DeleteRecordsPartitionResult> done) {
+  private void delete(
+      String topic, Partition partition, long offset, Consumer<DeleteRecordsPartitionResult> done) {
+    // As in Kafka, because the oldest records can be the current values of their keys.
+    if (partitions.isCompactOnly(topic)) {
+      done.accept(
+          new DeleteRecordsPartitionResult()
+              .setErrorCode(Errors.POLICY_VIOLATION.code())
+              .setLowWatermark(-1));
+      return;
+    }
     long before =
         offset == DeleteRecordsRequest.HIGH_WATERMARK ? partition.highWatermark() : offset;
     if (before < 0) {

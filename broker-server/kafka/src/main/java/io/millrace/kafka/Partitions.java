@@ -6,6 +6,7 @@ import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
+import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.RequestContext;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -37,6 +38,12 @@ record Partitions(BrokerServices broker) {
   ByteString topicId(String name) {
     TopicEntry topic = broker.metadata().state().topic(name);
     return topic == null ? ByteString.EMPTY : PartitionId.toBytes(topic.id());
+  }
+
+  /** Returns whether a topic exists and has the policy {@code compact} without {@code delete}. */
+  boolean isCompactOnly(String name) {
+    TopicEntry topic = broker.metadata().state().topic(name);
+    return topic != null && topic.settings().getCleanupPolicy() == CleanupPolicy.CLEANUP_COMPACT;
   }
 
   <R> PartitionWrites<R> newWrites(int timeoutMillis) {

@@ -34,7 +34,6 @@ final class TopicConfigs {
           "message.timestamp.type", "CreateTime",
           "message.timestamp.before.max.ms", String.valueOf(NEVER),
           "message.timestamp.after.max.ms", String.valueOf(BatchValidator.Limits.DAY_MILLIS),
-          "min.cleanable.dirty.ratio", "0.5",
           "unclean.leader.election.enable", "false");
 
   private TopicConfigs() {}
@@ -82,6 +81,8 @@ final class TopicConfigs {
             TopicSettingsRules.DEFAULT_TOMBSTONE_RETENTION_MILLIS));
     values.put("min.compaction.lag.ms", String.valueOf(settings.getMinCompactionLagMillis()));
     values.put("max.compaction.lag.ms", text(settings.getMaxCompactionLagMillis(), NEVER));
+    values.put(
+        "min.cleanable.dirty.ratio", String.valueOf(TopicSettingsRules.minDirtyRatio(settings)));
     values.put("max.message.bytes", String.valueOf(settings.getMaxRecordBytes()));
     values.put("min.insync.replicas", String.valueOf(settings.getReplicas() / 2 + 1));
     values.put(
@@ -107,7 +108,7 @@ final class TopicConfigs {
           try {
             set(settings, replicas, name, given == null ? defaults.get(name) : given.trim());
           } catch (NumberFormatException e) {
-            throw invalid(name, given, "expected an integer");
+            throw invalid(name, given, "expected a number such as " + defaults.get(name));
           } catch (IllegalArgumentException e) {
             throw invalid(name, given, e.getMessage());
           }
@@ -128,13 +129,14 @@ final class TopicConfigs {
       case "cleanup.policy" -> settings.setCleanupPolicy(cleanupPolicy(value));
       case "retention.ms" -> settings.setRetentionMillis(limit(value));
       case "retention.bytes" -> settings.setRetentionBytes(limit(value));
-      case "segment.ms" -> settings.setSegmentMillis(limit(value));
+      case "segment.ms" -> settings.setSegmentMillis(segmentMillis(value));
       case "segment.bytes" ->
           settings.setSegmentBytes(inRange(value, 1, TopicSettingsRules.MAX_SEGMENT_BYTES));
       case "delete.retention.ms" ->
           settings.setTombstoneRetentionMillis(Math.max(1, inRange(value, 0, NEVER)));
       case "min.compaction.lag.ms" -> settings.setMinCompactionLagMillis(Long.parseLong(value));
       case "max.compaction.lag.ms" -> settings.setMaxCompactionLagMillis(limit(value));
+      case "min.cleanable.dirty.ratio" -> settings.setMinDirtyRatio(Double.parseDouble(value));
       case "max.message.bytes" ->
           settings.setMaxRecordBytes(
               (int) inRange(value, 1, TopicSettingsRules.MAX_MAX_RECORD_BYTES));
@@ -172,6 +174,7 @@ final class TopicConfigs {
             changes.setMinCompactionLagMillis(target.getMinCompactionLagMillis());
         case "max.compaction.lag.ms" ->
             changes.setMaxCompactionLagMillis(target.getMaxCompactionLagMillis());
+        case "min.cleanable.dirty.ratio" -> changes.setMinDirtyRatio(target.getMinDirtyRatio());
         default -> {
           String fixed = values(current).get(name);
           if (!fixed.equals(values(target).get(name))) {
@@ -218,6 +221,12 @@ final class TopicConfigs {
       throw new IllegalArgumentException("use a positive value, or -1 for no limit");
     }
     return limit == -1 || limit == NEVER ? 0 : limit;
+  }
+
+  /** Rounds a short duration up to the resolution of log time. */
+  private static long segmentMillis(String value) {
+    long millis = limit(value);
+    return millis == 0 ? 0 : Math.max(millis, TopicSettingsRules.MIN_SEGMENT_MILLIS);
   }
 
   private static long inRange(String value, long min, long max) {

@@ -61,6 +61,8 @@ public final class TopicSettingsRules {
 
   public static final long DEFAULT_TOMBSTONE_RETENTION_MILLIS = TimeUnit.DAYS.toMillis(1);
 
+  private static final double DEFAULT_MIN_DIRTY_RATIO = 0.5;
+
   public static final int MIN_MAX_RECORD_BYTES = 1024;
   public static final int MAX_MAX_RECORD_BYTES = 16 * 1024 * 1024;
   public static final int DEFAULT_MAX_RECORD_BYTES = 1024 * 1024;
@@ -153,6 +155,15 @@ public final class TopicSettingsRules {
     checkRange("tombstone retention", tombstones, 1, MAX_RETENTION_MILLIS, " ms");
     checkRange("min compaction lag", minLag, 0, MAX_RETENTION_MILLIS, " ms");
     checkRange("max compaction lag", maxLag, minLag, MAX_RETENTION_MILLIS, " ms");
+    double ratio = minDirtyRatio(settings);
+    if (Double.isNaN(ratio) || ratio < 0 || ratio > 1) {
+      throw invalid("min dirty ratio %s must be 0 to 1", ratio);
+    }
+  }
+
+  /** Returns the uncompacted share of a partition's bytes that triggers a compaction. */
+  public static double minDirtyRatio(TopicSettings settings) {
+    return settings.hasMinDirtyRatio() ? settings.getMinDirtyRatio() : DEFAULT_MIN_DIRTY_RATIO;
   }
 
   /** Returns whether the cleanup policy includes compaction. */
@@ -180,11 +191,8 @@ public final class TopicSettingsRules {
       settings.setFsyncIntervalMillis(DEFAULT_FSYNC_INTERVAL_MILLIS);
     }
     if (given.getSegmentBytes() == 0) {
-      long bytes =
-          defaultSegmentBytes(
-              smallerLimit(given.getRetentionBytes(), given.getMaxPartitionBytes()));
-      settings.setSegmentBytes(
-          isCompacted(given) ? Math.min(bytes, COMPACTED_SEGMENT_BYTES) : bytes);
+      long bytes = smallerLimit(given.getRetentionBytes(), given.getMaxPartitionBytes());
+      settings.setSegmentBytes(defaultSegmentBytes(bytes, isCompacted(given)));
     }
     if (given.getSegmentMillis() == 0 && (given.getRetentionMillis() > 0 || isCompacted(given))) {
       settings.setSegmentMillis(defaultSegmentMillis(given.getRetentionMillis()));
@@ -199,17 +207,19 @@ public final class TopicSettingsRules {
   }
 
   /**
-   * Shrinks the segment size and duration to suit new limits, unless the changes set them
-   * explicitly. Fills in the default tombstone retention.
+   * Shrinks the segment size and duration to suit new limits or newly enabled compaction, unless
+   * the changes set them explicitly. Fills in the default tombstone retention.
    */
   public static TopicChanges completeChanges(TopicSettings current, TopicChanges changes) {
     TopicChanges.Builder complete = changes.toBuilder();
     long bytes = smallerLimit(changes.getRetentionBytes(), changes.getMaxPartitionBytes());
-    if (bytes > 0 && !changes.hasSegmentBytes()) {
-      complete.setSegmentBytes(Math.min(current.getSegmentBytes(), defaultSegmentBytes(bytes)));
+    boolean enablesCompaction = !isCompacted(current) && isCompacted(changed(current, changes));
+    if ((bytes > 0 || enablesCompaction) && !changes.hasSegmentBytes()) {
+      long needed = defaultSegmentBytes(bytes, enablesCompaction);
+      complete.setSegmentBytes(Math.min(current.getSegmentBytes(), needed));
     }
     long millis = changes.getRetentionMillis();
-    if (millis > 0 && !changes.hasSegmentMillis()) {
+    if ((millis > 0 || enablesCompaction) && !changes.hasSegmentMillis()) {
       long needed = defaultSegmentMillis(millis);
       long present = current.getSegmentMillis();
       complete.setSegmentMillis(present == 0 ? needed : Math.min(present, needed));
@@ -275,6 +285,9 @@ public final class TopicSettingsRules {
     if (changes.hasMaxCompactionLagMillis()) {
       changed.setMaxCompactionLagMillis(changes.getMaxCompactionLagMillis());
     }
+    if (changes.hasMinDirtyRatio()) {
+      changed.setMinDirtyRatio(changes.getMinDirtyRatio());
+    }
     return changed.build();
   }
 
@@ -298,12 +311,11 @@ public final class TopicSettingsRules {
     return one == 0 || other != 0 && other < one ? other : one;
   }
 
-  private static long defaultSegmentBytes(long limitBytes) {
+  private static long defaultSegmentBytes(long limitBytes, boolean compacted) {
+    long max = compacted ? COMPACTED_SEGMENT_BYTES : DEFAULT_SEGMENT_BYTES;
     return limitBytes == 0
-        ? DEFAULT_SEGMENT_BYTES
-        : Math.max(
-            MIN_SEGMENT_BYTES,
-            Math.min(limitBytes / SEGMENTS_PER_RETENTION_BYTES, DEFAULT_SEGMENT_BYTES));
+        ? max
+        : Math.max(MIN_SEGMENT_BYTES, Math.min(limitBytes / SEGMENTS_PER_RETENTION_BYTES, max));
   }
 
   /** Requires a broker for each replica, and a reachable majority so that the topic is usable. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.compaction;
 
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
@@ -11,9 +12,9 @@ import java.util.function.LongUnaryOperator;
  * Chooses the next clean point. The leader evaluates this pure function whenever its own file has
  * reached the current point.
  *
- * <p>Only closed segments are compacted, and normally only once they are as large as the compacted
- * file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten bytes, as long
- * as the keys fit in one pass.
+ * <p>Only closed segments are compacted, and by default only once they are as large as the
+ * compacted file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten
+ * bytes, as long as the keys fit in one pass.
  *
  * @param nowForAge returns the epoch milliseconds from which to measure a given age
  */
@@ -40,7 +41,9 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
         due |= maxLag > 0 && hasAge(segment.firstLogTime(), maxLag);
       }
     }
-    return due || dirtyBytes >= file.getBytes() ? end : file.getEndOffset();
+    due |=
+        dirtyBytes >= TopicSettingsRules.minDirtyRatio(settings) * (dirtyBytes + file.getBytes());
+    return due ? end : file.getEndOffset();
   }
 
   private boolean isCleanable(SegmentSummary segment, long highWatermark) {

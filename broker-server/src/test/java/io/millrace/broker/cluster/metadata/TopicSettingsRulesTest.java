@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.millrace.broker.cluster.Durability;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
@@ -221,6 +222,15 @@ class TopicSettingsRulesTest {
                             plain, TopicChanges.newBuilder().setSegmentBytes(0).build()))
                 .getMessage())
         .contains("segment bytes 0");
+  }
+
+  @Test
+  void enablingCompactionLaterGivesTheSameSettingsAsAtCreation() {
+    CleanupPolicy compact = CleanupPolicy.CLEANUP_COMPACT;
+    TopicSettings plain = TopicSettingsRules.withDefaults(settings().build(), 3);
+    assertThat(alter(plain, TopicChanges.newBuilder().setCleanupPolicy(compact)))
+        .isEqualTo(
+            TopicSettingsRules.withDefaults(settings().setCleanupPolicy(compact).build(), 3));
   }
 
   @Test

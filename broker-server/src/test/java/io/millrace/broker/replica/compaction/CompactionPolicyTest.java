@@ -36,6 +36,13 @@ class CompactionPolicyTest {
   }
 
   @Test
+  void lowerDirtyRatioCompactsSooner() {
+    settings.setMinDirtyRatio(0.01);
+    assertThat(policy().endOffset(file(19_800), SEGMENTS, 40, false)).isEqualTo(30);
+    assertThat(policy().endOffset(file(19_801), SEGMENTS, 40, false)).isEqualTo(10);
+  }
+
+  @Test
   void maxLagOverridesTheDirtyRatio() {
     settings.setMaxCompactionLagMillis(30_001);
     assertThat(policy().endOffset(file(1000), SEGMENTS, 40, false)).isEqualTo(10);
