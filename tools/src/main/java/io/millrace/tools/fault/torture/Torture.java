@@ -18,9 +18,11 @@ import java.io.StringWriter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -64,7 +66,8 @@ public final class Torture {
   /** Whether a broker has lost data that may not have been repaired yet. */
   private boolean repairPending;
 
-  private volatile boolean churnSuspended;
+  /** Times the current recovery. Null between recoveries. */
+  private volatile Stopwatch recovery;
 
   private Torture(TestCluster cluster) {
     this.cluster = cluster;
@@ -124,7 +127,9 @@ public final class Torture {
   private Void repeat(TortureWorkload workload) throws InterruptedException {
     Duration pause = Duration.ZERO;
     while (!stopped.await(pause.toMillis(), TimeUnit.MILLISECONDS)) {
-      pause = churnSuspended ? Duration.ofMillis(100) : workload.step();
+      Stopwatch current = recovery;
+      boolean suspended = current != null && current.hasElapsed(CHURN_LIMIT);
+      pause = suspended ? Duration.ofMillis(100) : workload.step();
     }
     return null;
   }
@@ -171,6 +176,8 @@ public final class Torture {
   private void recover() throws IOException, InterruptedException {
     nemesis.heal();
     var elapsed = Stopwatch.start();
+    recovery = elapsed;
+    var verified = new HashSet<String>();
     var before = new HashMap<TopicPartition, Long>();
     RecordWorkload.PARTITIONS.forEach(
         partition -> before.put(partition, checker.highWatermark(partition)));
@@ -180,12 +187,11 @@ public final class Torture {
             RECOVERY_TIMEOUT,
             200,
             () -> {
-              churnSuspended = elapsed.hasElapsed(CHURN_LIMIT);
               problems.clear();
               problems.addAll(
                   ClusterProbe.awaitHealthy(client, cluster.addresses(), REQUEST_TIMEOUT));
               if (problems.isEmpty()) {
-                problems.addAll(compareReplicas());
+                problems.addAll(compareReplicas(verified));
               }
               before
                   .entrySet()
@@ -193,7 +199,7 @@ public final class Torture {
               before.keySet().forEach(partition -> problems.add(partition + ": no new records"));
               return problems.isEmpty() || hasFailed();
             });
-    churnSuspended = false;
+    recovery = null;
     if (!recovered) {
       throw new CommandException("not healthy %s after the last fault: %s", elapsed, problems);
     }
@@ -201,13 +207,18 @@ public final class Torture {
     repairPending = false;
   }
 
-  /** Has every replica read its whole log, which also uncovers latent corruption. */
-  private List<String> compareReplicas() throws InterruptedException {
+  /**
+   * Has every replica read its whole log, which also uncovers latent corruption.
+   *
+   * @param verified the topics that have passed in this recovery, which a retry skips
+   */
+  private List<String> compareReplicas(Set<String> verified) throws InterruptedException {
     var problems = new ArrayList<String>();
     try {
       var topics = new ArrayList<>(Calls.await(client.admin().listTopics(), RECOVERY_TIMEOUT));
-      topics.removeIf(topic -> topic.startsWith(TopicWorkload.PREFIX));
+      topics.removeIf(topic -> topic.startsWith(TopicWorkload.PREFIX) || verified.contains(topic));
       for (String topic : topics) {
+        int known = problems.size();
         var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
         for (var partition :
             Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
@@ -218,6 +229,9 @@ public final class Torture {
           } else if (!verdict.isEqual()) {
             problems.add(problem);
           }
+        }
+        if (problems.size() == known) {
+          verified.add(topic);
         }
       }
     } catch (MillraceException e) {
