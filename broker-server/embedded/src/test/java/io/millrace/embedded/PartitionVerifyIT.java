@@ -35,7 +35,11 @@ class PartitionVerifyIT {
   @Test
   void comparesEveryEntry() throws Exception {
     try (EmbeddedCluster cluster =
-        EmbeddedCluster.builder().brokers(3).directory(directory).start()) {
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .setting("raft.election.timeout.millis", 2000)
+            .directory(directory)
+            .start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
           Producer<byte[], byte[]> producer =
               client.producer(ProducerConfig.builder().batchBytes(1000).build())) {

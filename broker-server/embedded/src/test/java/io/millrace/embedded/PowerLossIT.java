@@ -67,7 +67,7 @@ class PowerLossIT {
             .setting("raft.election.timeout.millis", 600)
             .disks(disks::get);
     try (EmbeddedCluster cluster = options.start()) {
-      try (MillraceClient client = connect(cluster)) {
+      try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers())) {
         client
             .admin()
             .createTopic(
@@ -145,7 +145,7 @@ class PowerLossIT {
       cluster.await(
           "leader of partition " + p, 30_000, () -> cluster.leaderOf(TOPIC, partition) != 0);
     }
-    try (MillraceClient client = connect(cluster);
+    try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers());
         Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       Map<String, Integer> seen = new HashMap<>();

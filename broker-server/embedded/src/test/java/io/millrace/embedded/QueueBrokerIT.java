@@ -64,6 +64,7 @@ class QueueBrokerIT {
     cluster =
         EmbeddedCluster.builder()
             .brokers(3)
+            .setting("raft.election.timeout.millis", 2000)
             .directory(directory)
             .setting("retention.check.interval.millis", 100)
             .start();
