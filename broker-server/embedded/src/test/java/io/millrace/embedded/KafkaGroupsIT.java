@@ -108,6 +108,8 @@ class KafkaGroupsIT {
       commitOnRevocation(consumer);
     }
     pollUntil(() -> first.assignment().size() == 2 && second.assignment().size() == 2);
+    // A cooperative member keeps its partitions while it rejoins, but cannot commit until it has.
+    pollUntil(() -> first.groupMetadata().generationId() == second.groupMetadata().generationId());
     close(first);
     pollUntil(
         () ->

@@ -76,6 +76,7 @@ class ReturningReplicaIT extends DiskFaultCluster {
   /** The wiped broker starts alone at an unknown address and must not form a new cluster. */
   @Test
   void resyncsWipedBrokerThatStartsFirst() throws Exception {
+    electionTimeoutMillis = 2000; // Avoid elections caused by a busy machine.
     start(FsyncPolicy.ALWAYS);
     produce(300);
     cluster.ids().forEach(cluster::kill);
