@@ -18,6 +18,7 @@
     <module>broker-server/kafka</module>
     <module>tools</module>
     <module>broker-server/embedded</module>
+    <module>examples/patterns</module>
     <module>examples</module>
   </modules>
 
@@ -210,6 +211,11 @@
         <groupId>com.tngtech.archunit</groupId>
         <artifactId>archunit</artifactId>
         <version>${archunit.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.kafka</groupId>
+        <artifactId>kafka-streams</artifactId>
+        <version>${kafka.version}</version>
       </dependency>
       <dependency>
         <groupId>org.apache.kafka</groupId>

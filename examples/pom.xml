@@ -7,7 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>millrace-examples</artifactId>
-  <description>Builds the example applications as separate projects against the published jars.</description>
+  <description>Builds the Spring Boot example as a separate project against the published jars.</description>
   <packaging>pom</packaging>
 
   <!-- Within the reactor, a shaded jar still lists the dependencies that it contains. -->
@@ -42,7 +42,7 @@
         <configuration>
           <projectsDirectory>${project.basedir}</projectsDirectory>
           <pomIncludes>
-            <pomInclude>*/pom.xml</pomInclude>
+            <pomInclude>spring-boot/pom.xml</pomInclude>
           </pomIncludes>
           <cloneProjectsTo>${project.build.directory}/projects</cloneProjectsTo>
           <goals>

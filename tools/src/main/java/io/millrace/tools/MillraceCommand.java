@@ -49,6 +49,7 @@ import picocli.CommandLine.Spec;
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       QuickstartCommand.class,
+      ExamplePlaceholder.class,
       ClusterCommand.class,
       BrokerCommand.class,
       TopicCommand.class,
