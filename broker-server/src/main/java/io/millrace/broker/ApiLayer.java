@@ -126,7 +126,7 @@ final class ApiLayer {
         (request, responder) ->
             responder.respond(
                 partitions.barriers.read(request.header(BarrierProgressRequest.parser()))));
-    new QueueApis(partitions.queues, cluster.registrar::isCaughtUp, context.events)
+    new QueueApis(partitions.queues, metadataApis, cluster.registrar::isCaughtUp, context.events)
         .register(routes);
     new PeerApis(
             id,

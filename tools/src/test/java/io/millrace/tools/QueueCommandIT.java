@@ -93,6 +93,11 @@ class QueueCommandIT {
     assertThat(run("dlq redrive mail.sender.dlq")).doesNotContain("has no members");
     assertThat(run("consume mail --queue sender --max 1 --timeout 30s")).isEqualTo("hello\n");
     awaitField("archive", "filtered", 1);
+    assertThat(run("where mail/0/1 --queue archive"))
+        .contains("finished")
+        .doesNotContain("committed");
+    assertThat(run("consume mail --queue archive --max 1 --output json"))
+        .contains("\"deliveryCount\":1,");
   }
 
   @Test

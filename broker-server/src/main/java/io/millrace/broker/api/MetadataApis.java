@@ -5,7 +5,6 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.controller.ReassignmentPlanner;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -93,15 +92,20 @@ public record MetadataApis(
 
   /** Creates a topic, or throws {@link RequestRejectedException} if disk space is low. */
   public CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest header) {
+    checkDiskSpace(header.getName());
+    return metadata.createTopic(header);
+  }
+
+  /** Throws {@link RequestRejectedException} if disk space is too low for a new topic. */
+  public void checkDiskSpace(String topic) {
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
       throw new RequestRejectedException(
           ErrorCode.DISK_FULL,
           "Cannot create topic %s: %d bytes are free and disk.low.bytes is %d. Free up disk space",
-          header.getName(),
+          topic,
           diskSpace.freeBytes(),
           diskSpace.limits().lowBytes());
     }
-    return metadata.createTopic(header);
   }
 
   private void alterTopic(RequestContext request, Responder responder) {
@@ -160,14 +164,7 @@ public record MetadataApis(
 
   private CompletableFuture<ResponseContext.Builder> submit(
       MetadataCommand command, long timeoutMillis) {
-    return metadata.submit(command, timeoutMillis).thenApply(MetadataApis::toContext);
-  }
-
-  private static ResponseContext.Builder toContext(MetadataResult result) {
-    var context = ResponseContext.newBuilder().setMetadataIndex(result.getIndex());
-    return MetadataResults.isDone(result)
-        ? context
-        : context.setError(MetadataResults.errorInfo(result));
+    return metadata.submit(command, timeoutMillis).thenApply(MetadataResults::toContext);
   }
 
   private static MetadataCommand setTargets(

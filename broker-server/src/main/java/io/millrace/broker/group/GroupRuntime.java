@@ -3,7 +3,6 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -188,18 +187,13 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private ErrorInfo coordinatorError() {
     if (leadingTerm == 0) {
       int leader = group.leader();
-      BrokerEntry broker = group.state().broker(leader);
-      if (leader == 0 || leader == self || broker == null) {
+      if (leader == 0 || leader == self || group.state().broker(leader) == null) {
         return Errors.info(
             ErrorCode.NOT_READY, "Broker " + self + " does not know the group coordinator yet");
       }
       return Errors.info(ErrorCode.NOT_LEADER, "Broker " + leader + " is the group coordinator")
           .toBuilder()
-          .setLeader(
-              LeaderHint.newBuilder()
-                  .setBrokerId(leader)
-                  .setHost(broker.host())
-                  .setPort(broker.port()))
+          .setLeader(LeaderHint.newBuilder().setBrokerId(leader))
           .build();
     }
     if (!group.isFresh()) {

@@ -21,7 +21,7 @@ public final class Sampler {
     Meters.gauge(registry, "millrace.omitted.series", "Series above the limit", () -> omitted);
   }
 
-  /** Creates a metric. Only a source may add values to it. */
+  /** Creates a metric. Add its values from a task passed to {@link #addSource}. */
   public synchronized SampledMetric metric(SampledMetric.Type type, String name, String help) {
     var metric = new SampledMetric(registry, name, help, type);
     metrics.add(metric);

@@ -12,6 +12,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.queue.message.Delivery;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.QueueHeaders;
@@ -48,7 +49,6 @@ record DeadLetterWriter(
 
   private static final int BATCH_BYTES = 512 << 10;
   private static final long TIMEOUT_MILLIS = 10_000;
-  private static final String FAILURE_PREFIX = "failure-";
 
   /** These headers would keep a copy from being delivered after a redrive. */
   private static final Set<String> DROPPED_HEADERS =
@@ -73,22 +73,21 @@ record DeadLetterWriter(
   private static List<Header> headers(
       QueueInfo queue, int partition, RecordView record, Delivery delivery) {
     Map<String, Object> failure = new LinkedHashMap<>();
-    failure.put("origin-topic", queue.getTopic());
-    failure.put("origin-partition", partition);
-    failure.put("origin-offset", record.offset());
-    failure.put("origin-timestamp", record.timestamp());
-    failure.put("group", queue.getName());
-    failure.put("attempts", delivery.getAttempts());
-    failure.put("kind", delivery.getPermanent() ? "PERMANENT" : "UNKNOWN");
-    failure.put("reason", delivery.getReason());
-    failure.put("stack", delivery.getStack());
-    failure.put("first-at", delivery.getFirstFailureMillis());
-    failure.put("last-at", delivery.getLastFailureMillis());
+    failure.put(FailureHeaderNames.ORIGIN_TOPIC, queue.getTopic());
+    failure.put(FailureHeaderNames.ORIGIN_PARTITION, partition);
+    failure.put(FailureHeaderNames.ORIGIN_OFFSET, record.offset());
+    failure.put(FailureHeaderNames.ORIGIN_TIMESTAMP, record.timestamp());
+    failure.put(FailureHeaderNames.GROUP, queue.getName());
+    failure.put(FailureHeaderNames.ATTEMPTS, delivery.getAttempts());
+    failure.put(FailureHeaderNames.KIND, delivery.getPermanent() ? "PERMANENT" : "UNKNOWN");
+    failure.put(FailureHeaderNames.REASON, delivery.getReason());
+    failure.put(FailureHeaderNames.STACK, delivery.getStack());
+    failure.put(FailureHeaderNames.FIRST_AT, delivery.getFirstFailureMillis());
+    failure.put(FailureHeaderNames.LAST_AT, delivery.getLastFailureMillis());
     List<Header> headers = new ArrayList<>(record.headers());
     headers.removeIf(header -> DROPPED_HEADERS.contains(header.key()));
     failure.forEach(
-        (suffix, value) -> {
-          String name = FAILURE_PREFIX + suffix;
+        (name, value) -> {
           headers.removeIf(header -> header.key().equals(name));
           if (!value.equals("")) {
             headers.add(new Header(name, value.toString().getBytes(StandardCharsets.UTF_8)));

@@ -1,12 +1,12 @@
 package io.millrace.broker.queue;
 
+import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -55,7 +55,8 @@ import java.util.function.Function;
  *
  * @param caughtUp whether the local metadata has caught up with the leader since startup
  */
-public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog events) {
+public record QueueApis(
+    QueueService service, MetadataApis topics, BooleanSupplier caughtUp, EventLog events) {
 
   private static final int MAX_CONSUMER_CHARS = 256;
   private static final int MAX_SETTLEMENTS = 10_000;
@@ -92,7 +93,7 @@ public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog
             .thenApply(
                 result ->
                     QueueCreateResponse.newBuilder()
-                        .setContext(contextOf(result))
+                        .setContext(MetadataResults.toContext(result))
                         .setQueue(result.getQueue())
                         .build()));
   }
@@ -103,6 +104,7 @@ public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog
     if (state.topic(name) != null) {
       return CompletableFuture.completedFuture(null);
     }
+    topics.checkDiskSpace(name);
     TopicSettings source = state.topic(queue.getTopic()).settings();
     TopicSettings settings =
         TopicSettings.newBuilder()
@@ -138,14 +140,10 @@ public record QueueApis(QueueService service, BooleanSupplier caughtUp, EventLog
             .metadata
             .submit(command, Deadlines.millisFor(header.getContext()))
             .thenApply(
-                result -> QueueDeleteResponse.newBuilder().setContext(contextOf(result)).build()));
-  }
-
-  private static ResponseContext.Builder contextOf(MetadataResult result) {
-    var context = ResponseContext.newBuilder().setMetadataIndex(result.getIndex());
-    return MetadataResults.isDone(result)
-        ? context
-        : context.setError(MetadataResults.errorInfo(result));
+                result ->
+                    QueueDeleteResponse.newBuilder()
+                        .setContext(MetadataResults.toContext(result))
+                        .build()));
   }
 
   private void list(RequestContext request, Responder responder) {

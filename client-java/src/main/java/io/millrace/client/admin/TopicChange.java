@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * New values for some of a topic's settings, which {@link TopicSpec.Builder} describes. Zero
+ * New values for some of a topic's settings, which {@link TopicSettingsBuilder} describes. Zero
  * removes a limit. The broker validates the values, and reduces the segment size if a new limit
  * requires it.
  *
@@ -83,17 +83,8 @@ public final class TopicChange {
   }
 
   /** Builds a {@link TopicChange}. Settings that are not set keep their value. Not thread-safe. */
-  public static final class Builder {
+  public static final class Builder extends TopicSettingsBuilder<Builder> {
     private Integer partitions;
-    private Duration retention;
-    private Long retentionBytes;
-    private Long segmentBytes;
-    private Duration segmentAge;
-    private Long maxPartitionBytes;
-    private CleanupPolicy cleanupPolicy;
-    private Duration tombstoneRetention;
-    private Duration minCompactionLag;
-    private Duration maxCompactionLag;
 
     private Builder() {}
 
@@ -106,51 +97,6 @@ public final class TopicChange {
      */
     public Builder partitions(int partitions) {
       this.partitions = partitions;
-      return this;
-    }
-
-    public Builder retention(Duration retention) {
-      this.retention = retention;
-      return this;
-    }
-
-    public Builder retentionBytes(long retentionBytes) {
-      this.retentionBytes = retentionBytes;
-      return this;
-    }
-
-    public Builder segmentBytes(long segmentBytes) {
-      this.segmentBytes = segmentBytes;
-      return this;
-    }
-
-    public Builder segmentAge(Duration segmentAge) {
-      this.segmentAge = segmentAge;
-      return this;
-    }
-
-    public Builder maxPartitionBytes(long maxPartitionBytes) {
-      this.maxPartitionBytes = maxPartitionBytes;
-      return this;
-    }
-
-    public Builder cleanupPolicy(CleanupPolicy cleanupPolicy) {
-      this.cleanupPolicy = cleanupPolicy;
-      return this;
-    }
-
-    public Builder tombstoneRetention(Duration tombstoneRetention) {
-      this.tombstoneRetention = tombstoneRetention;
-      return this;
-    }
-
-    public Builder minCompactionLag(Duration minCompactionLag) {
-      this.minCompactionLag = minCompactionLag;
-      return this;
-    }
-
-    public Builder maxCompactionLag(Duration maxCompactionLag) {
-      this.maxCompactionLag = maxCompactionLag;
       return this;
     }
 

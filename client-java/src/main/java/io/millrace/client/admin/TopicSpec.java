@@ -2,6 +2,7 @@ package io.millrace.client.admin;
 
 import io.millrace.client.internal.util.Checks;
 import java.time.Duration;
+import java.util.Objects;
 
 /**
  * A topic to create. Settings left at zero or null take the cluster's default.
@@ -35,15 +36,15 @@ public final class TopicSpec {
     fsync = builder.fsync;
     fsyncInterval = builder.fsyncInterval;
     maxRecordBytes = builder.maxRecordBytes;
-    retention = builder.retention;
-    retentionBytes = builder.retentionBytes;
-    segmentBytes = builder.segmentBytes;
-    segmentAge = builder.segmentAge;
-    maxPartitionBytes = builder.maxPartitionBytes;
-    cleanupPolicy = builder.cleanupPolicy;
-    tombstoneRetention = builder.tombstoneRetention;
-    minCompactionLag = builder.minCompactionLag;
-    maxCompactionLag = builder.maxCompactionLag;
+    retention = Objects.requireNonNullElse(builder.retention, Duration.ZERO);
+    retentionBytes = Objects.requireNonNullElse(builder.retentionBytes, 0L);
+    segmentBytes = Objects.requireNonNullElse(builder.segmentBytes, 0L);
+    segmentAge = Objects.requireNonNullElse(builder.segmentAge, Duration.ZERO);
+    maxPartitionBytes = Objects.requireNonNullElse(builder.maxPartitionBytes, 0L);
+    cleanupPolicy = Objects.requireNonNullElse(builder.cleanupPolicy, CleanupPolicy.DELETE);
+    tombstoneRetention = Objects.requireNonNullElse(builder.tombstoneRetention, Duration.ZERO);
+    minCompactionLag = Objects.requireNonNullElse(builder.minCompactionLag, Duration.ZERO);
+    maxCompactionLag = Objects.requireNonNullElse(builder.maxCompactionLag, Duration.ZERO);
     Checks.atLeast("partitions", partitions, 0);
     Checks.atLeast("replicas", replicas, 0);
     Checks.millis("fsyncInterval", fsyncInterval, 0, Integer.MAX_VALUE);
@@ -128,22 +129,13 @@ public final class TopicSpec {
   }
 
   /** Builds a {@link TopicSpec}. Not thread-safe. */
-  public static final class Builder {
+  public static final class Builder extends TopicSettingsBuilder<Builder> {
     private final String name;
     private int partitions;
     private int replicas;
     private FsyncPolicy fsync;
     private Duration fsyncInterval = Duration.ZERO;
     private int maxRecordBytes;
-    private Duration retention = Duration.ZERO;
-    private long retentionBytes;
-    private long segmentBytes;
-    private Duration segmentAge = Duration.ZERO;
-    private long maxPartitionBytes;
-    private CleanupPolicy cleanupPolicy = CleanupPolicy.DELETE;
-    private Duration tombstoneRetention = Duration.ZERO;
-    private Duration minCompactionLag = Duration.ZERO;
-    private Duration maxCompactionLag = Duration.ZERO;
 
     private Builder(String name) {
       this.name = name;
@@ -179,66 +171,6 @@ public final class TopicSpec {
     /** Sets the maximum size of a record, including its key and headers. */
     public Builder maxRecordBytes(int maxRecordBytes) {
       this.maxRecordBytes = maxRecordBytes;
-      return this;
-    }
-
-    /** Sets the age at which records are deleted. Default: unlimited. */
-    public Builder retention(Duration retention) {
-      this.retention = retention;
-      return this;
-    }
-
-    /** Sets the partition size above which the oldest records are deleted. Default: unlimited. */
-    public Builder retentionBytes(long retentionBytes) {
-      this.retentionBytes = retentionBytes;
-      return this;
-    }
-
-    /** Sets the size at which a new log segment is started. */
-    public Builder segmentBytes(long segmentBytes) {
-      this.segmentBytes = segmentBytes;
-      return this;
-    }
-
-    /** Sets the age at which a new log segment is started. Default: a tenth of the retention. */
-    public Builder segmentAge(Duration segmentAge) {
-      this.segmentAge = segmentAge;
-      return this;
-    }
-
-    /** Sets the partition size above which writes are rejected. Default: unlimited. */
-    public Builder maxPartitionBytes(long maxPartitionBytes) {
-      this.maxPartitionBytes = maxPartitionBytes;
-      return this;
-    }
-
-    /** Sets whether the topic is compacted. Default: {@link CleanupPolicy#DELETE}. */
-    public Builder cleanupPolicy(CleanupPolicy cleanupPolicy) {
-      this.cleanupPolicy = cleanupPolicy;
-      return this;
-    }
-
-    /**
-     * Sets how long a tombstone is kept after its first compaction. A consumer that needs longer to
-     * catch up may miss the deletion. Default: one day.
-     */
-    public Builder tombstoneRetention(Duration tombstoneRetention) {
-      this.tombstoneRetention = tombstoneRetention;
-      return this;
-    }
-
-    /** Sets the age below which records are not compacted. Default: zero. */
-    public Builder minCompactionLag(Duration minCompactionLag) {
-      this.minCompactionLag = minCompactionLag;
-      return this;
-    }
-
-    /**
-     * Sets the age at which an uncompacted record triggers a compaction. Default: unlimited, so
-     * that only the size of the uncompacted records does.
-     */
-    public Builder maxCompactionLag(Duration maxCompactionLag) {
-      this.maxCompactionLag = maxCompactionLag;
       return this;
     }
 

@@ -1,6 +1,7 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.TextHeaders;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import java.io.PrintWriter;
@@ -38,18 +39,6 @@ public record FailureHeaders(
     long firstFailureMillis,
     long lastFailureMillis) {
 
-  public static final String ORIGIN_TOPIC = "failure-origin-topic";
-  public static final String ORIGIN_PARTITION = "failure-origin-partition";
-  public static final String ORIGIN_OFFSET = "failure-origin-offset";
-  public static final String ORIGIN_TIMESTAMP = "failure-origin-timestamp";
-  public static final String GROUP = "failure-group";
-  public static final String ATTEMPTS = "failure-attempts";
-  public static final String KIND = "failure-kind";
-  public static final String REASON = "failure-reason";
-  public static final String STACK = "failure-stack";
-  public static final String FIRST_AT = "failure-first-at";
-  public static final String LAST_AT = "failure-last-at";
-
   /** Names the only group that should process a redriven dead letter. Other groups skip it. */
   public static final String REDRIVE_GROUP = QueueHeaders.REDRIVE_GROUP;
 
@@ -58,38 +47,38 @@ public record FailureHeaders(
 
   private static final Set<String> NAMES =
       Set.of(
-          ORIGIN_TOPIC,
-          ORIGIN_PARTITION,
-          ORIGIN_OFFSET,
-          ORIGIN_TIMESTAMP,
-          GROUP,
-          ATTEMPTS,
-          KIND,
-          REASON,
-          STACK,
-          FIRST_AT,
-          LAST_AT,
+          FailureHeaderNames.ORIGIN_TOPIC,
+          FailureHeaderNames.ORIGIN_PARTITION,
+          FailureHeaderNames.ORIGIN_OFFSET,
+          FailureHeaderNames.ORIGIN_TIMESTAMP,
+          FailureHeaderNames.GROUP,
+          FailureHeaderNames.ATTEMPTS,
+          FailureHeaderNames.KIND,
+          FailureHeaderNames.REASON,
+          FailureHeaderNames.STACK,
+          FailureHeaderNames.FIRST_AT,
+          FailureHeaderNames.LAST_AT,
           REDRIVE_GROUP);
 
   /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<Header> headers = record.headers();
-    String topic = TextHeaders.text(headers, ORIGIN_TOPIC);
+    String topic = TextHeaders.text(headers, FailureHeaderNames.ORIGIN_TOPIC);
     if (topic == null) {
       return null;
     }
     return new FailureHeaders(
         topic,
-        (int) number(headers, ORIGIN_PARTITION, -1),
-        number(headers, ORIGIN_OFFSET, -1),
-        number(headers, ORIGIN_TIMESTAMP, record.timestampMillis()),
-        TextHeaders.text(headers, GROUP),
-        (int) number(headers, ATTEMPTS, 0),
-        kind(TextHeaders.text(headers, KIND)),
-        TextHeaders.text(headers, REASON),
-        TextHeaders.text(headers, STACK),
-        number(headers, FIRST_AT, 0),
-        number(headers, LAST_AT, 0));
+        (int) number(headers, FailureHeaderNames.ORIGIN_PARTITION, -1),
+        number(headers, FailureHeaderNames.ORIGIN_OFFSET, -1),
+        number(headers, FailureHeaderNames.ORIGIN_TIMESTAMP, record.timestampMillis()),
+        TextHeaders.text(headers, FailureHeaderNames.GROUP),
+        (int) number(headers, FailureHeaderNames.ATTEMPTS, 0),
+        kind(TextHeaders.text(headers, FailureHeaderNames.KIND)),
+        TextHeaders.text(headers, FailureHeaderNames.REASON),
+        TextHeaders.text(headers, FailureHeaderNames.STACK),
+        number(headers, FailureHeaderNames.FIRST_AT, 0),
+        number(headers, FailureHeaderNames.LAST_AT, 0));
   }
 
   /** Returns false for a dead letter that was redriven for another group. */
@@ -136,17 +125,17 @@ public record FailureHeaders(
   /** Returns the given headers with their failure headers replaced by these. */
   public List<Header> addTo(List<Header> headers) {
     List<Header> all = new ArrayList<>(without(headers));
-    TextHeaders.add(all, ORIGIN_TOPIC, originTopic);
-    TextHeaders.add(all, ORIGIN_PARTITION, originPartition);
-    TextHeaders.add(all, ORIGIN_OFFSET, originOffset);
-    TextHeaders.add(all, ORIGIN_TIMESTAMP, originTimestampMillis);
-    TextHeaders.add(all, GROUP, group);
-    TextHeaders.add(all, ATTEMPTS, attempts);
-    TextHeaders.add(all, KIND, kind);
-    TextHeaders.add(all, REASON, truncate(reason, MAX_REASON_CHARS));
-    TextHeaders.add(all, STACK, truncate(stack, MAX_STACK_CHARS));
-    TextHeaders.add(all, FIRST_AT, firstFailureMillis);
-    TextHeaders.add(all, LAST_AT, lastFailureMillis);
+    TextHeaders.add(all, FailureHeaderNames.ORIGIN_TOPIC, originTopic);
+    TextHeaders.add(all, FailureHeaderNames.ORIGIN_PARTITION, originPartition);
+    TextHeaders.add(all, FailureHeaderNames.ORIGIN_OFFSET, originOffset);
+    TextHeaders.add(all, FailureHeaderNames.ORIGIN_TIMESTAMP, originTimestampMillis);
+    TextHeaders.add(all, FailureHeaderNames.GROUP, group);
+    TextHeaders.add(all, FailureHeaderNames.ATTEMPTS, attempts);
+    TextHeaders.add(all, FailureHeaderNames.KIND, kind);
+    TextHeaders.add(all, FailureHeaderNames.REASON, truncate(reason, MAX_REASON_CHARS));
+    TextHeaders.add(all, FailureHeaderNames.STACK, truncate(stack, MAX_STACK_CHARS));
+    TextHeaders.add(all, FailureHeaderNames.FIRST_AT, firstFailureMillis);
+    TextHeaders.add(all, FailureHeaderNames.LAST_AT, lastFailureMillis);
     return all;
   }
 

@@ -314,12 +314,7 @@ public final class FakeCluster implements AutoCloseable {
     ErrorInfo.Builder error =
         Errors.info(ErrorCode.NOT_LEADER, "leader is " + p.leader).toBuilder();
     if (hints && p.leader != 0) {
-      error.setLeader(
-          LeaderHint.newBuilder()
-              .setBrokerId(p.leader)
-              .setTerm(p.term)
-              .setHost("127.0.0.1")
-              .setPort(broker(p.leader).port()));
+      error.setLeader(LeaderHint.newBuilder().setBrokerId(p.leader).setTerm(p.term));
     }
     return error.build();
   }

@@ -76,11 +76,7 @@ final class FakeGroups {
     if (broker.id != coordinator) {
       ErrorInfo.Builder error =
           Errors.info(ErrorCode.NOT_LEADER, "not the coordinator").toBuilder();
-      error.setLeader(
-          LeaderHint.newBuilder()
-              .setBrokerId(coordinator)
-              .setHost("127.0.0.1")
-              .setPort(cluster.broker(coordinator).port()));
+      error.setLeader(LeaderHint.newBuilder().setBrokerId(coordinator));
       fail(channel, correlation, error.build());
       return;
     }

@@ -13,6 +13,7 @@ import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Calls;
@@ -167,7 +168,7 @@ final class Redrive {
     TextHeaders.add(
         headers,
         FailureHeaders.REDRIVE_GROUP,
-        TextHeaders.text(letter.headers(), FailureHeaders.GROUP));
+        TextHeaders.text(letter.headers(), FailureHeaderNames.GROUP));
     return ProducerRecord.of(target(letter), letter.key(), letter.value()).withHeaders(headers);
   }
 

@@ -85,7 +85,7 @@ final class ConsumeRun {
     for (var record : polled) {
       var partition = new TopicPartition(record.topic(), record.partition());
       if (!reachedMax() && limits.includes(partition, record.offset())) {
-        format.write(record, out);
+        format.write(record, null, out);
         records++;
       }
     }

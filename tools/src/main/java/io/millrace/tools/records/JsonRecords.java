@@ -28,8 +28,8 @@ import java.util.Objects;
  * </pre>
  *
  * <p>Valid UTF-8 is written as a string. Other bytes are written in Base64, and the field name gets
- * the suffix {@code Base64}. On input, only the value is required, and the topic, partition and
- * offset are ignored.
+ * the suffix {@code Base64}. On input, only the value is required, and the topic, partition, offset
+ * and delivery count are ignored.
  */
 final class JsonRecords {
   private static final Gson JSON =
@@ -42,11 +42,15 @@ final class JsonRecords {
 
   private JsonRecords() {}
 
-  static byte[] format(ConsumerRecord<byte[], byte[]> record) {
+  /** Formats a record. The delivery count is null unless the record comes from a queue. */
+  static byte[] format(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount) {
     var object = new JsonObject();
     object.addProperty("topic", record.topic());
     object.addProperty("partition", record.partition());
     object.addProperty("offset", record.offset());
+    if (deliveryCount != null) {
+      object.addProperty("deliveryCount", deliveryCount);
+    }
     object.addProperty("timestampMillis", record.timestampMillis());
     putBytes(object, "key", record.key());
     putBytes(object, "value", record.value());
@@ -84,7 +88,7 @@ final class JsonRecords {
       throw new IllegalArgumentException("not valid JSON in UTF-8", e);
     }
     require(object.has("value") || object.has("value" + BASE64), "value is missing");
-    List.of("topic", "partition", "offset").forEach(object::remove);
+    List.of("topic", "partition", "offset", "deliveryCount").forEach(object::remove);
     byte[] key = takeBytes(object, "key");
     byte[] value = takeBytes(object, "value");
     List<Header> headers = takeHeaders(object);

@@ -49,15 +49,20 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
 
   @Override
   public void handle(ConsumerRecord<byte[], byte[]> record) throws IOException {
+    handle(record, null);
+  }
+
+  void handle(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount) throws IOException {
     handling.incrementAndGet();
     try {
-      work(record);
+      work(record, deliveryCount);
     } finally {
       handling.decrementAndGet();
     }
   }
 
-  private void work(ConsumerRecord<byte[], byte[]> record) throws IOException {
+  private void work(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount)
+      throws IOException {
     if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
       throw new PostponedException("--max is reached");
     }
@@ -70,7 +75,7 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
       throw new RetryableFailureException("failed by --fail-rate");
     }
     synchronized (out) {
-      format.write(record, out);
+      format.write(record, deliveryCount, out);
       if (out.checkError()) {
         // The pipe was closed, for example by head(1), or the disk is full.
         stop.countDown();

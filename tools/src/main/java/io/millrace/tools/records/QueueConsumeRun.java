@@ -54,7 +54,7 @@ final class QueueConsumeRun {
 
   private void handle(QueueRecord<byte[], byte[]> record) throws IOException {
     try {
-      handler.handle(record.record());
+      handler.handle(record.record(), record.deliveryCount());
       acks.track(record.ack(), (done, error) -> {});
     } catch (PostponedException runIsEnding) {
       record.release();

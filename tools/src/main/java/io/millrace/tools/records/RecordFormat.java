@@ -24,6 +24,7 @@ final class RecordFormat {
 
   private final List<Part> parts = new ArrayList<>();
   private final String nullMarker;
+  private final boolean json;
 
   /**
    * Parses a format. All arguments but {@code nullMarker} may contain escapes such as {@code \t}.
@@ -32,16 +33,22 @@ final class RecordFormat {
    */
   RecordFormat(String format, String keySeparator, String delimiter, String nullMarker) {
     this.nullMarker = nullMarker;
+    json = format.equals("json");
     switch (format) {
       case "value" -> parts.add(ConsumerRecord::value);
       case "key-value" -> parts.addAll(List.of(field("%k"), literal(keySeparator), field("%v")));
-      case "json" -> parts.add(JsonRecords::format);
+      case "json" -> {}
       default -> parseTemplate(format);
     }
     parts.add(literal(delimiter));
   }
 
-  void write(ConsumerRecord<byte[], byte[]> record, OutputStream out) throws IOException {
+  /** Prints a record. The delivery count is null unless the record comes from a queue. */
+  void write(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount, OutputStream out)
+      throws IOException {
+    if (json) {
+      out.write(JsonRecords.format(record, deliveryCount));
+    }
     for (Part part : parts) {
       byte[] bytes = part.apply(record);
       out.write(bytes == null ? bytes(nullMarker) : bytes);

@@ -30,6 +30,8 @@ record DeliveryStatus(
     /** The partition has an owner, but the leader does not know what it has fetched. */
     WAITING_OR_IN_FLIGHT,
     COMMITTED,
+    /** A queue is done with the record. It does not store the reason. */
+    FINISHED,
     /** The record has failed and is still in its queue. */
     DEAD,
     DEAD_LETTER,
@@ -54,14 +56,19 @@ record DeliveryStatus(
               record.attempts() > 0 ? "waits for a retry" : "not due yet");
       case BLOCKED -> of(queue, record, State.BLOCKED, "waits for an earlier record with its key");
       case DEAD -> of(queue, record, State.DEAD, record.reason());
-      case FINISHED -> of(queue, record, State.COMMITTED, "acknowledged, or skipped by the queue");
+      case FINISHED ->
+          of(
+              queue,
+              record,
+              State.FINISHED,
+              "acknowledged, filtered, deduplicated, expired or purged");
     };
   }
 
   private static DeliveryStatus of(
       String queue, QueueAdmin.RecordStatus record, State state, String detail) {
     String consumer = record.consumer().isEmpty() ? null : record.consumer();
-    Integer attempts = state == State.COMMITTED ? null : record.attempts();
+    Integer attempts = state == State.FINISHED ? null : record.attempts();
     return new DeliveryStatus(
         queue, state, consumer, attempts, record.until().orElse(null), detail);
   }
@@ -118,7 +125,9 @@ record DeliveryStatus(
     return status;
   }
 
-  /** Refines the state of a committed record with its dead letter, which may be null. */
+  /**
+   * Refines the state of a committed or finished record with its dead letter, which may be null.
+   */
   DeliveryStatus withCopy(DeadLetterSearch.Copy copy, boolean searchComplete) {
     if (copy == null) {
       return searchComplete ? this : withDetail("a dead letter is not ruled out");

@@ -44,7 +44,8 @@ import picocli.CommandLine.Parameters;
     name = "where",
     description = {
       "Show a record's delivery state in each consumer group and queue.",
-      "The states are waiting, delayed, blocked, in flight, committed, dead, dead letter and removed."
+      "The states are waiting, delayed, blocked, in flight, committed, finished, dead,"
+          + " dead letter and removed."
     })
 public final class WhereCommand implements Callable<Integer> {
 
@@ -202,7 +203,8 @@ public final class WhereCommand implements Callable<Integer> {
     var rows = Rows.of("group", "state", "member", "dueAt", "copy", "attempts", "detail");
     for (DeliveryStatus status : statuses) {
       DeadLetterSearch.Copy copy = null;
-      if (status.state() == DeliveryStatus.State.COMMITTED) {
+      if (status.state() == DeliveryStatus.State.COMMITTED
+          || status.state() == DeliveryStatus.State.FINISHED) {
         copy = search.find(status.group(), location, from);
         status = status.withCopy(copy, search.isComplete());
       }

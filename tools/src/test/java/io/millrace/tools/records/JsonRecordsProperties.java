@@ -43,7 +43,8 @@ class JsonRecordsProperties {
       @ForAll("headers") List<Header> headers,
       @ForAll @LongRange long timestamp) {
     byte[] line =
-        JsonRecords.format(new ConsumerRecord<>("source", 3, 42, timestamp, key, value, headers));
+        JsonRecords.format(
+            new ConsumerRecord<>("source", 3, 42, timestamp, key, value, headers), 2);
 
     assertThat(line).doesNotContain('\n');
     assertThat(JsonRecords.parse(line, "target", null))

@@ -28,7 +28,7 @@ class RecordFormatTest {
   private static byte[] written(String format, ConsumerRecord<byte[], byte[]> record)
       throws IOException {
     var out = new ByteArrayOutputStream();
-    new RecordFormat(format, "\t", "\n", "").write(record, out);
+    new RecordFormat(format, "\t", "\n", "").write(record, null, out);
     return out.toByteArray();
   }
 

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.ResponseContext;
 
 /** Builds and reads {@link MetadataResult}s. */
 public final class MetadataResults {
@@ -33,5 +34,11 @@ public final class MetadataResults {
 
   public static ErrorInfo errorInfo(MetadataResult result) {
     return Errors.info(code(result), result.getErrorText());
+  }
+
+  /** Returns the context for a client's response, with the error if the command failed. */
+  public static ResponseContext.Builder toContext(MetadataResult result) {
+    var context = ResponseContext.newBuilder().setMetadataIndex(result.getIndex());
+    return isDone(result) ? context : context.setError(errorInfo(result));
   }
 }

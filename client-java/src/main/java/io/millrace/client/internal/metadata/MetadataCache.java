@@ -343,8 +343,7 @@ public final class MetadataCache {
 
       Map<String, TopicView> topics = new HashMap<>(view.topics());
       topics.put(topic, known.withLeader(partition, hint.getBrokerId(), hint.getTerm()));
-      view =
-          new ClusterView(view.index(), brokersWith(hint), Map.copyOf(topics), view.coordinator());
+      view = new ClusterView(view.index(), view.brokers(), Map.copyOf(topics), view.coordinator());
     }
     listeners.forEach(Runnable::run);
   }
@@ -356,7 +355,7 @@ public final class MetadataCache {
         return;
       }
 
-      view = new ClusterView(view.index(), brokersWith(hint), view.topics(), hint.getBrokerId());
+      view = new ClusterView(view.index(), view.brokers(), view.topics(), hint.getBrokerId());
     }
     listeners.forEach(Runnable::run);
   }
@@ -434,14 +433,6 @@ public final class MetadataCache {
           schedulePeriodic();
         },
         TimeUnit.MILLISECONDS.toNanos((long) maxAgeMillis));
-  }
-
-  private Map<Integer, BrokerAddress> brokersWith(LeaderHint hint) {
-    Map<Integer, BrokerAddress> brokers = new HashMap<>(view.brokers());
-    if (!hint.getHost().isEmpty()) {
-      brokers.putIfAbsent(hint.getBrokerId(), new BrokerAddress(hint.getHost(), hint.getPort()));
-    }
-    return Map.copyOf(brokers);
   }
 
   public void close() {
