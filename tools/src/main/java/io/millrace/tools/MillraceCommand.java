@@ -29,6 +29,7 @@ import io.millrace.tools.where.WhereCommand;
 import java.io.PrintWriter;
 import java.lang.reflect.Constructor;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import picocli.AutoComplete;
 import picocli.CommandLine;
@@ -46,37 +47,32 @@ import picocli.CommandLine.Spec;
     mixinStandardHelpOptions = true,
     versionProvider = MillraceCommand.Version.class,
     scope = ScopeType.INHERIT,
-    synopsisSubcommandLabel = "COMMAND",
-    subcommands = {
-      QuickstartCommand.class,
-      ExamplePlaceholder.class,
-      ClusterCommand.class,
-      BrokerCommand.class,
-      TopicCommand.class,
-      GroupCommand.class,
-      QueueCommand.class,
-      PartitionCommand.class,
-      ReplicaCommand.class,
-      ProduceCommand.class,
-      ConsumeCommand.class,
-      DlqCommand.class,
-      WhereCommand.class,
-      LoadCommand.class,
-      TortureCommand.class,
-      BenchCommand.class,
-      LogCommand.class
-    })
+    synopsisSubcommandLabel = "COMMAND")
 public final class MillraceCommand {
   private static final String LOGGING_PROPERTY = "logback.configurationFile";
 
-  @Spec private CommandSpec spec;
+  private static final List<Class<?>> COMMANDS =
+      List.of(
+          QuickstartCommand.class,
+          ExamplePlaceholder.class,
+          ClusterCommand.class,
+          BrokerCommand.class,
+          TopicCommand.class,
+          GroupCommand.class,
+          QueueCommand.class,
+          PartitionCommand.class,
+          ReplicaCommand.class,
+          ProduceCommand.class,
+          ConsumeCommand.class,
+          DlqCommand.class,
+          WhereCommand.class,
+          LoadCommand.class,
+          TortureCommand.class,
+          BenchCommand.class,
+          LogCommand.class,
+          Completion.class);
 
   private MillraceCommand() {}
-
-  @Command(name = "completion", description = "Print the completion script for Bash and Zsh.")
-  void completion() {
-    spec.commandLine().getOut().println(AutoComplete.bash("millrace", spec.commandLine()));
-  }
 
   public static void main(String[] args) {
     boolean broker = args.length > 1 && args[0].equals("broker") && args[1].equals("start");
@@ -92,7 +88,7 @@ public final class MillraceCommand {
     var context = new CommandContext(terminal);
     var errors = new ErrorReporter(terminal, ClusterHome.locate(null, terminal.environment()));
     CommandLine commandLine =
-        commandLine(context)
+        commandLine(context, args)
             .setExecutionExceptionHandler(errors)
             .setParameterExceptionHandler(errors);
     int exitCode;
@@ -111,9 +107,19 @@ public final class MillraceCommand {
     return exitCode;
   }
 
-  static CommandLine commandLine(CommandContext context) {
-    var root = new CommandLine(new MillraceCommand(), new CommandFactory(context));
-    FaultCommands.ALL.forEach(root.getSubcommands().get("cluster")::addSubcommand);
+  /**
+   * Builds the part of the command tree that the arguments need. The whole tree is slow to build.
+   */
+  static CommandLine commandLine(CommandContext context, String... args) {
+    var factory = new CommandFactory(context);
+    var root = new CommandLine(new MillraceCommand(), factory);
+    for (Class<?> type : commandsFor(args)) {
+      var command = new CommandLine(type, factory);
+      if (type == ClusterCommand.class) {
+        FaultCommands.ALL.forEach(command::addSubcommand);
+      }
+      root.addSubcommand(command);
+    }
     return root.addMixin("context", context)
         .registerConverter(Duration.class, Quantities::duration)
         .registerConverter(Double.class, Quantities::finiteNumber)
@@ -122,6 +128,16 @@ public final class MillraceCommand {
         .setExpandAtFiles(false)
         .setOut(new PrintWriter(context.terminal().out(), true, UTF_8))
         .setErr(new PrintWriter(context.terminal().err(), true, UTF_8));
+  }
+
+  private static List<Class<?>> commandsFor(String[] args) {
+    String name = args.length == 0 ? "" : args[0];
+    for (Class<?> type : COMMANDS) {
+      if (type != Completion.class && type.getAnnotation(Command.class).name().equals(name)) {
+        return List.of(type);
+      }
+    }
+    return COMMANDS;
   }
 
   /**
@@ -148,6 +164,17 @@ public final class MillraceCommand {
       } catch (NoSuchMethodException e) {
         return CommandLine.defaultFactory().create(type);
       }
+    }
+  }
+
+  @Command(name = "completion", description = "Print the completion script for Bash and Zsh.")
+  static final class Completion implements Runnable {
+    @Spec private CommandSpec spec;
+
+    @Override
+    public void run() {
+      CommandLine root = spec.root().commandLine();
+      root.getOut().println(AutoComplete.bash("millrace", root));
     }
   }
 
