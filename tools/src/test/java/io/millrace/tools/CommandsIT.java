@@ -6,7 +6,9 @@ import static org.awaitility.Awaitility.await;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -388,6 +390,32 @@ class CommandsIT {
 
   private static boolean topicExists(String topic) {
     return cluster.succeed("topic", "list", "--output", "plain").out().contains(topic + "\t");
+  }
+
+  @Test
+  void benchComparesWithAKafkaAddressAndCleansUp() throws IOException {
+    Path report = cluster.home().resolve("report");
+    LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));
+    String command =
+        "bench compare --rate 200,backlog --backlog 3000 --size 16 --partitions 2 --replicas 1 --keys on --fsync off --pairs 2 --duration 200ms --warm-up 0 --output json --kafka %s --kafka-pids %d --report %s";
+
+    JsonElement rows =
+        cluster.json(
+            command
+                .formatted(local.file().kafkaBootstrap(), local.broker(1).pid(), report)
+                .split(" "));
+
+    assertThat(rows.getAsJsonArray())
+        .map(JsonElement::getAsJsonObject)
+        .allSatisfy(row -> assertThat(row.getAsJsonArray("kafkaRuns")).hasSize(2))
+        .filteredOn(
+            row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)
+        .map(row -> row.get("metric").getAsString())
+        .contains("recordsPerSecond", "ackP50Millis", "endToEndP99Millis", "joinMillis");
+    assertThat(JsonParser.parseString(Files.readString(report.resolve("results.json"))))
+        .isEqualTo(rows);
+    assertThat(report.resolve("brokerCpuMicros.svg")).content().contains("200/s", "backlog");
+    assertThat(cluster.succeed("topic", "list").out()).doesNotContain("bench-compare");
   }
 
   @Test

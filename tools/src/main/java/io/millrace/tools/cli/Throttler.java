@@ -1,6 +1,7 @@
 package io.millrace.tools.cli;
 
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 
 /**
@@ -32,6 +33,15 @@ public final class Throttler {
     this.clock = clock;
     this.sleeper = sleeper;
     this.base = clock.getAsLong();
+  }
+
+  /**
+   * Creates a throttler that wakes up for each record. The default one sleeps for whole
+   * milliseconds on Java 17, which uses less CPU but adds up to a millisecond to a measured
+   * latency.
+   */
+  public static Throttler precise(double perSecond) {
+    return new Throttler(perSecond, System::nanoTime, Throttler::parkUntil);
   }
 
   /** Waits until the next record is due. A long stall restarts the schedule, to avoid a burst. */
@@ -67,6 +77,15 @@ public final class Throttler {
 
   private long dueNanos() {
     return base + (long) (sent * nanosPerRecord);
+  }
+
+  private static void parkUntil(long nanoTime) throws InterruptedException {
+    while (nanoTime - System.nanoTime() > 0) {
+      LockSupport.parkNanos(nanoTime - System.nanoTime());
+      if (Thread.interrupted()) {
+        throw new InterruptedException();
+      }
+    }
   }
 
   private static void sleepUntil(long nanoTime) throws InterruptedException {

@@ -1,9 +1,9 @@
 package io.millrace.tools.fault.torture;
 
 import io.millrace.client.internal.inspect.Formats;
+import io.millrace.tools.cli.Svg;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Locale;
 import java.util.StringJoiner;
 import java.util.function.IntUnaryOperator;
 import java.util.stream.Collectors;
@@ -22,7 +22,7 @@ final class Timeline {
   /** The number of intervals on a vertical axis. For latency, each is a power of ten. */
   private static final int TICKS = 5;
 
-  private final StringBuilder svg = new StringBuilder();
+  private final Svg svg = new Svg(1000, 500);
   private final double seconds;
 
   private Timeline(double seconds) {
@@ -31,26 +31,23 @@ final class Timeline {
 
   static String svg(double seconds, List<History.Operation> sends, List<History.Band> faults) {
     var timeline = new Timeline(seconds);
-    timeline.add(
-        "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 1000 500'"
-            + " font-family='sans-serif' font-size='11'><rect width='1000' height='500' fill='white'/>");
     faults.forEach(timeline::drawFault);
     timeline.drawLatency(sends);
     timeline.drawThroughput(sends);
     for (int second = 0; second <= seconds; second += 10 * (1 + (int) seconds / 100)) {
-      timeline.add(
+      timeline.svg.add(
           "<text x='%d' y='490' text-anchor='middle'>%d s</text>", timeline.x(second), second);
     }
-    return timeline.svg + "</svg>";
+    return timeline.svg.toString();
   }
 
   private void drawFault(History.Band band) {
     int x = x(band.start());
     int hue = 360 * band.fault().ordinal() / Fault.values().length;
-    add(
+    svg.add(
         "<rect x='%d' y='%d' width='%d' height='%d' fill='hsl(%d,70%%,50%%)' opacity='.15'/>",
         x, TOP, x(band.end()) - x, THROUGHPUT_AXIS - TOP, hue);
-    add(
+    svg.add(
         "<text transform='translate(%d,%d) rotate(-60)'>%s %d</text>",
         x + 5, TOP - 3, Formats.of(band.fault()), band.broker());
   }
@@ -73,7 +70,7 @@ final class Timeline {
               .map(this::dot)
               .distinct()
               .collect(Collectors.joining());
-      add("<path d='%s' stroke='%s' stroke-width='2'/>", dots, color);
+      svg.add("<path d='%s' stroke='%s' stroke-width='2'/>", dots, color);
     }
   }
 
@@ -94,15 +91,15 @@ final class Timeline {
     for (int second = 0; second < acks.length; second++) {
       points.add(x(second + 0.5) + "," + y(THROUGHPUT_AXIS, (double) acks[second] / perTick));
     }
-    add("<polyline points='%s' fill='none' stroke='steelblue' stroke-width='1.5'/>", points);
+    svg.add("<polyline points='%s' fill='none' stroke='steelblue' stroke-width='1.5'/>", points);
   }
 
   private void drawAxis(int axis, String title, IntUnaryOperator label) {
-    add("<text x='%d' y='%d' font-weight='bold'>%s</text>", LEFT, y(axis, TICKS) - 8, title);
+    svg.add("<text x='%d' y='%d' font-weight='bold'>%s</text>", LEFT, y(axis, TICKS) - 8, title);
     for (int tick = 0; tick <= TICKS; tick++) {
       int y = y(axis, tick);
-      add("<path d='M%d %dh%d' stroke='#ccc'/>", LEFT, y, WIDTH);
-      add(
+      svg.add("<path d='M%d %dh%d' stroke='#ccc'/>", LEFT, y, WIDTH);
+      svg.add(
           "<text x='%d' y='%d' text-anchor='end'>%,d</text>",
           LEFT - 6, y + 4, label.applyAsInt(tick));
     }
@@ -114,9 +111,5 @@ final class Timeline {
 
   private static int y(int axis, double ticks) {
     return axis - (int) (PANEL_HEIGHT * Math.min(1, ticks / TICKS));
-  }
-
-  private void add(String format, Object... arguments) {
-    svg.append(String.format(Locale.ROOT, format, arguments)).append('\n');
   }
 }
